@@ -15,6 +15,7 @@ from phantomdb.query._ext.rows import stored_size
 from phantomdb.query.catalog.objects import IndexState
 from phantomdb.query.engine.counts import counted
 from phantomdb.query.tables.capped import CappedLog
+from phantomdb.query.tables.reader import StoredRows
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.objects import Index
@@ -78,11 +79,8 @@ class StoredSizes:
         layout, keys = self._layout, self._counted.keys
         starts = keys[:: max(len(keys) // SAMPLE_RUNS, 1)]
         self._check()
-        return [
-            (key[len(layout.keys.prefix) :], layout.decode(key, record, self._space))
-            for start in starts
-            for key, record in self._space.scan(start, layout.range()[1], False, RUN_ROWS)
-        ]
+        pairs = [pair for start in starts for pair in self._space.scan(start, layout.keys.stop, False, RUN_ROWS)]
+        return StoredRows(self._space).decoded(layout, pairs)
 
     def _scaled(self, size_of: Callable[[bytes, Row], int]) -> int:
         total = sum(size_of(row_key, row) for row_key, row in self._sample)

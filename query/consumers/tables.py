@@ -13,6 +13,7 @@ from phantomdb.core.storage.feed import MOST_BATCH_BYTES, Batch, Change, open_fe
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY
 from phantomdb.query.errors import UndefinedTable, WrongObjectType
 from phantomdb.query.tables.changes import CHANGE_BYTES, RowChange, RowDecoder
+from phantomdb.query.tables.reader import StoredRows
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.objects import Table
@@ -48,7 +49,8 @@ class NamedTables:
 
     def rows(self, numbers: Collection[int], timestamp: int) -> Iterator[RowChange]:
         """All rows of these tables, as inserts; in the order of their writes if this commit has created their table.
-        Raises FeedLost if they are more than a commit may have."""
+        Expired rows are among them, since the feed brings their deletes later. Raises FeedLost if they are more than
+        a commit may have."""
         earlier, size = self._engine.tables.catalogs.as_of(timestamp - 1), 0
         with KeySpace(self._engine.store.engine, ROWS_PREFIX).snapshot_at(timestamp) as snapshot:
             for number in filter(earlier.get, numbers):
@@ -56,7 +58,7 @@ class NamedTables:
                 for key, record in snapshot.scan(*layout.range()):
                     if (size := size + CHANGE_BYTES + len(record)) > MOST_BATCH_BYTES:
                         raise FeedLost(f'the table that has got the name "{table.name}" is too large for a batch')
-                    row = layout.decode(key, record, snapshot)
+                    row = StoredRows(snapshot).decode(layout, key, record)
                     yield RowChange(table, layout.key_values(key, row), None, row)
         if created := [number for number in numbers if earlier.get(number) is None]:
             yield from self._first_rows(created, timestamp)

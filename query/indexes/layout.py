@@ -45,7 +45,8 @@ class IndexLayout:
     """
 
     reads_own_entries = False  # new_entries() must see what it has given for earlier rows of the transaction
-    decode_row: Callable[[bytes, bytes, TransactionKeySpace], Row]  # TableLayout.decode(); the table sets it
+    # StoredRows.fetch() for such an index; the table sets it
+    fetch_rows: Callable[[TransactionKeySpace, Sequence[bytes]], Iterable[tuple[bytes, Row]]]
 
     def __init__(
         self,

@@ -32,6 +32,7 @@ from phantomdb.query.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.query.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Table
 from phantomdb.query.roles import Role
 from phantomdb.query.support.structs import IgnoresLastField
+from phantomdb.query.tables.reader import StoredRows
 from phantomdb.query.values import (
     ANY,
     BIGINT,
@@ -338,8 +339,8 @@ class FieldsCache:
         inferred = self._committed(table)
         if not table.is_flexible or rows is None or not rows.transaction.core.write_count:
             return inferred
-        layout = self._tables.layouts.of(table)
-        own: list[Any] = [layout.decode(*row, rows.space) for row in rows.space.own_writes(*layout.range(), OWN_ROWS)]
+        layout, stored = self._tables.layouts.of(table), StoredRows(rows.space)  # as the committed sample is
+        own: list[Any] = [stored.decode(layout, *row) for row in rows.space.own_writes(*layout.range(), OWN_ROWS)]
         if not own:
             return inferred
         if self._statistics().of(table).row_count == 0:  # without documents the type of _id would be "any"

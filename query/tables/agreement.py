@@ -19,10 +19,10 @@ from phantomdb.query._ext.rows import tag_count
 from phantomdb.query.catalog.keys import id_range
 from phantomdb.query.catalog.objects import IndexState, Table
 from phantomdb.query.errors import DatatypeMismatch, NotInThatState, UndefinedFunction
-from phantomdb.query.indexes.keys import ID_BYTES
 from phantomdb.query.indexes.layout import IndexLayout
 from phantomdb.query.indexes.registry import method_of
 from phantomdb.query.tables.capped import CappedLog
+from phantomdb.query.tables.reader import StoredRows
 from phantomdb.query.tables.rows import RowTransaction
 
 BATCH_ROWS = 256
@@ -48,8 +48,8 @@ def check_table(rows: RowTransaction, table: Table) -> dict[str, int]:
     stored = rows.space.scan(*layout.range())
     while batch := list(islice(stored, BATCH_ROWS)):
         count += len(batch)
-        decoded = [(key[ID_BYTES:], layout.decode(key, record, core)) for key, record in batch]
-        tags += sum(tag_count(record) for _, record in batch)
+        decoded = StoredRows(rows.space).decoded(layout, batch)
+        tags += sum([tag_count(record) for _, record in batch])
         for index in list(expected):
             try:
                 entries = [entry for key, row in decoded for entry in index.stored_entries(core, row, key).items()]

@@ -22,7 +22,6 @@ from typing import TYPE_CHECKING, NamedTuple, cast
 from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import FeedLost, SnapshotTooOld
 from phantomdb.core.storage.feed import Batch, Feed, batches_of, open_feed
-from phantomdb.query._ext.rows import tag_count
 from phantomdb.query._ext.rows.writing import read_marks
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY, id_prefix
@@ -30,6 +29,7 @@ from phantomdb.query.catalog.objects import Table
 from phantomdb.query.indexes.keys import ID_BYTES, Row
 from phantomdb.query.tables.layout import TableLayout
 from phantomdb.query.tables.old_rows import OldRows
+from phantomdb.query.tables.reader import StoredRows, is_partial
 from phantomdb.query.tables.rows import HIDDEN, TableStore
 from phantomdb.query.tables.write_order import history_of
 from phantomdb.query.values import Type, Value
@@ -156,6 +156,7 @@ class RowDecoder:
         self._tables, self.wanted = tables, None if wanted is None else frozenset(wanted)
         self._catalog_keys = KeySpace(tables.store.engine, CATALOG_PREFIX)
         self._row_keys = KeySpace(tables.store.engine, ROWS_PREFIX)
+        self._newest = StoredRows(self._row_keys)  # for whole records, which need no snapshot
         self._catalog, self._version = self._catalog_as_of(timestamp)
         self._before = self._row_keys.snapshot_at(timestamp) if with_old else None
         self._old_rows = OldRows(cast("ShardedFeed", feed), self._is_wanted) if hasattr(feed, "upcoming") else None
@@ -231,11 +232,11 @@ class RowDecoder:
             if value is None and key not in changes and key[:ID_BYTES] in changes:  # the same, in a sorted commit
                 continue
             layout = self._tables.layouts.of(table)
-            if value is not None and tag_count(value):  # only the values of its last write are there
+            if value is not None and is_partial(value):  # only the values of its last write are there
                 last = last or {other: record for other, record, end in batch.changes if end is None}
                 new = self._with_large_values(layout, key, last[key], batch.timestamp)
             else:
-                new = None if value is None else layout.decode(key, value, None)
+                new = None if value is None else self._newest.decode(layout, key, value)
             if (change := changes.get(key)) is not None:  # written twice
                 changes[key] = change._replace(new=new)
                 continue
@@ -245,7 +246,7 @@ class RowDecoder:
                 if before is None or key[:ID_BYTES] in changes
                 else (before.get(key) if old_rows is None else old_rows.get(before, batch.changes, at))
             )
-            old = None if record is None else layout.decode(key, record, before)
+            old = None if before is None or record is None else StoredRows(before).decode(layout, key, record)
             changes[key] = RowChange(table, layout.key_values(key, new or old), old, new)
         if moved:
             changes = self._by_primary_key(changes, moved, batch.timestamp)
@@ -292,7 +293,7 @@ class RowDecoder:
         """The changes of one row, each after its position. Only a row that `is_new` may have been there in between."""
         history, layout = history_of(marks), self._tables.layouts.of(change.table)
         for inserted_at, deleted_at, key, record in history.transients if is_new else ():
-            values = layout.key_values(key, row := layout.decode(key, record, None))  # a mark has the whole row
+            values = layout.key_values(key, row := self._newest.decode(layout, key, record))  # a mark has the whole row
             yield inserted_at, TransientChange(change.table, values, None, row)
             yield deleted_at, TransientChange(change.table, values, row, None)
         yield history.last_at if is_new else history.first_at, change
@@ -300,7 +301,7 @@ class RowDecoder:
     def _with_large_values(self, layout: TableLayout, key: bytes, record: bytes | None, timestamp: int) -> Row | None:
         """A commit lacks the large values that it has not changed, so they are read as of its timestamp."""
         with self._row_keys.snapshot_at(timestamp) as snapshot:
-            return None if record is None else layout.decode(key, record, snapshot)
+            return None if record is None else StoredRows(snapshot).decode(layout, key, record)
 
     def _by_primary_key(
         self, changes: dict[bytes, RowChange], tables: dict[int, Table | None], timestamp: int
@@ -318,8 +319,8 @@ class RowDecoder:
         for earlier in filter(None, tables.values()):
             layout, table = TableLayout(earlier), self._catalog.table(earlier.id)
             with self._row_keys.snapshot_at(timestamp - 1) as before:
-                for stored_key, record in before.scan(*layout.range()):
-                    key, old = layout.without_shard_prefix(stored_key), layout.decode(stored_key, record, before)
+                for row_key, old in StoredRows(before).scan(layout):
+                    key = layout.without_shard_prefix(stored_key := layout.keys.prefix + row_key)
                     change = joined.get(key) or RowChange(table, layout.key_values(stored_key, old), None, None)
                     if repr(change.new) == repr(old):
                         del joined[key]

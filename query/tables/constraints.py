@@ -41,7 +41,9 @@ from phantomdb.query.indexes.layout import IndexLayout
 from phantomdb.query.indexes.terms import have_same_keys
 from phantomdb.query.plans.evaluate import compile_expression
 from phantomdb.query.tables import violations
+from phantomdb.query.tables.reader import StoredRows
 from phantomdb.query.tables.rows import DeferrableCheck, RowTransaction, cover_validated
+from phantomdb.query.tables.rules import rules_of
 from phantomdb.query.tables.unique_keys import beginning_with, holder, in_one_spelling
 from phantomdb.query.values import Type, Value
 from phantomdb.query.values.casts import caster
@@ -186,11 +188,8 @@ class Reference(ReferenceRule):
 
     def verify_orphan(self, core: TransactionCore, rows: RowTransaction | None, row_key: bytes) -> None:
         """Raises ForeignKeyViolation if the row still exists, and still has no parent."""
-        if rows is not None:
-            row = rows.get(self.child, row_key)
-        else:
-            row = self.child.read(TransactionKeySpace(core, ROWS_PREFIX), self.child.key_of(row_key))
-        if row is not None:
+        reader = StoredRows(TransactionKeySpace(core, ROWS_PREFIX)) if rows is None else rows
+        if (row := reader.get(self.child, row_key)) is not None:
             self.require_parent(core, rows, row)
 
     def check_orphan(self, core: TransactionCore, rows: RowTransaction | None, row_key: bytes) -> None:
@@ -237,7 +236,7 @@ class Reference(ReferenceRule):
             return (
                 (departure, row_key)
                 for departure, row_key in self._for_all_rows.children(core, rows, gone)
-                if (row := self.child.read(space, self.child.key_of(row_key))) is not None and condition(row)
+                if (row := StoredRows(space).get(self.child, row_key)) is not None and condition(row)
             )
         children = self._scanned(core, rows, gone) if self._in_child_order is None else self._looked_up(space, gone)
         if self.child.expiry is None:
@@ -406,12 +405,17 @@ class SharedKey(DeferrableCheck, frozen=True):
 
     def verify(self, rows: RowTransaction) -> None:
         """Checks a deferred key, and gives the entry of a single row the unique format. Raises UniqueViolation if
-        several rows have the key."""
+        several rows have the key, after those that have expired are removed."""
         if self.constraint(rows) is None:
             return
         layout = rows.layout(self.table)
         index = layout.index(self.index)
         entries = list(rows.space.scan(self.key, after(self.key), False, 2))
+        if layout.expiry is not None and len(entries) > 1:
+            rules = rules_of(rows.layouts, rows.catalog, self.table)
+            for entry in list(rows.space.scan(self.key, after(self.key))):
+                rules.remove_if_expired(rows, index.row_key(*entry))
+            entries = list(rows.space.scan(self.key, after(self.key), False, 2))
         if len(entries) > 1:
             values = index.keys.decode(self.key)
             if index.index.key_formats and (row := rows.get(layout, index.row_key(*entries[0]))) is not None:

@@ -32,6 +32,7 @@ from phantomdb.query.indexes.quoted_texts import index_as_written
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder
 from phantomdb.query.tables import violations
+from phantomdb.query.tables.reader import StoredRows
 from phantomdb.query.tables.rows import DeferrableCheck, RowTransaction, cover_validated
 from phantomdb.query.tables.unique_keys import await_deleter
 from phantomdb.query.values import Value
@@ -124,10 +125,13 @@ class Exclusion:
             self.verify(core, rows, row_key)
 
     def verify(self, core: TransactionCore, rows: RowTransaction | None, row_key: bytes) -> None:
-        """Raises ExclusionViolation if the row still exists and conflicts with another."""
+        """Raises ExclusionViolation if the row still exists and conflicts with another. Of two that conflict, one that
+        has expired is removed instead."""
         space = TransactionKeySpace(core, ROWS_PREFIX)
-        if (row := self._stored(space, row_key)) is not None:
+        if (row := StoredRows(space).get(self._layout, row_key)) is not None:
             if (found := self.holder(core, rows, row, row_key)) is not None:
+                if self._rules.remove_if_expired(rows, row_key):
+                    return
                 raise self.violation(row, found[1])
             # An update may change what an operator sees and keep the entries. Concurrent writers must still meet it.
             space.write(self.index.entries(row, row_key))
@@ -139,9 +143,6 @@ class Exclusion:
         values = tuple([evaluate(row) for evaluate in self._evaluators])
         return None if any(value is None for value in values) else values
 
-    def _stored(self, space: TransactionKeySpace, row_key: bytes) -> Row | None:
-        return self._layout.read(space, self._layout.key_of(row_key))
-
     def _candidates(
         self, space: TransactionKeySpace, probe: Probe, own_key: bytes | None
     ) -> Iterator[tuple[bytes, Row, Row]]:
@@ -152,7 +153,7 @@ class Exclusion:
 
         for row_key in self._parts.grid.row_keys(read, self.index.keys, *probe):
             if row_key != own_key:
-                if (row := self._stored(space, row_key)) is None:
+                if (row := StoredRows(space).get(self._layout, row_key)) is None:
                     raise self._rules.missing_row()
                 if (values := self._values(row)) is not None:
                     yield row_key, row, values

@@ -42,6 +42,11 @@ class Expiry:
         ]
         return cls(rules) if rules else None
 
+    def sources(self, columns: Iterable[int]) -> tuple[int | None, ...]:
+        """The ids of the table's columns, with None for each that is_alive() does not read."""
+        inputs = {position for layout, _ in self.rules for position in layout.inputs}
+        return tuple([number if position in inputs else None for position, number in enumerate(columns)])
+
     def is_alive(self, row: Sequence[Value], now: datetime.datetime) -> bool:
         """Whether the row is still alive at `now` (a datetime with a time zone). A row without a timestamp never
         expires; an array of timestamps counts by its earliest."""

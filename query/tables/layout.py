@@ -1,4 +1,4 @@
-"""The conversion between the rows of a table and bytes; query/indexes/keys.py has their keys.
+"""The layout of a table's rows as bytes; reader.py reads them, and query/indexes/keys.py has their keys.
 
 A row is a tuple of values in the order of `table.columns`. Its *row key* is the key tuple of its primary key, behind
 the table's shard prefix if it has one (query/catalog/sharding.py), and without the table's id. A column of that prefix,
@@ -24,10 +24,8 @@ from phantomdb.query._ext.rows import (
     FROM_ROW_KEY,
     FROM_WHOLE_RECORD,
     UNDECODED,
-    LargeValues,
     RowFormat,
     RowReader,
-    tag_count,
 )
 from phantomdb.query._ext.values import EvaluationContext, FieldPath, RowExpression
 from phantomdb.query.catalog.objects import (
@@ -45,14 +43,12 @@ from phantomdb.query.indexes.layout import IndexLayout
 from phantomdb.query.plans.evaluate import compile_expression
 from phantomdb.query.plans.plan import ROW_KEY, ROW_RECORD, Expression, FieldSource, Source
 from phantomdb.query.tables.expiry import Expiry
+from phantomdb.query.tables.reader import StoredRows
 from phantomdb.query.tables.row_triggers import triggers_of
 from phantomdb.query.values import ANY, BIGINT, Kind, Value
 from phantomdb.query.values.field_values import field_reader
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine import Snapshot
-    from phantomdb.core._ext.storage.transactions import TransactionKeySpace
-    from phantomdb.query._ext.rows import LargeValueSource as RowSource
     from phantomdb.query._ext.rows.documents import DocumentRows
     from phantomdb.query.tables.collections import CollectionRules
 
@@ -64,19 +60,20 @@ class TableLayout:
     definition."""
 
     __slots__ = (
-        "_dropped",
         "_pick_key",
         "_pick_prefix",
         "_pick_record",
-        "_pick_row",
         "_prefix_codec",
         "checks",
         "collection",
         "defaults",
+        "dropped_fields",
         "expiry",
+        "expiry_sources",
         "format",
         "generated",
         "has_hidden_key",
+        "in_column_order",
         "indexes",
         "key_positions",
         "keys",
@@ -113,18 +110,18 @@ class TableLayout:
 
         # A dropped column keeps its field in the record and is written as NULL: the item after the row's last.
         stored = [self.positions.get(number, len(columns)) for number in table.record_columns]
-        self._dropped = frozenset(at for at, position in enumerate(stored) if position == len(columns))
+        self.dropped_fields = frozenset(at for at, position in enumerate(stored) if position == len(columns))
         self.record_codec = RecordCodec(
             [int(columns[position].type.kind if position < len(columns) else Kind.BOOL) for position in stored]
         )
         self.record_positions = tuple(-1 if position == len(columns) else position for position in stored)
         pick = picker(stored)
-        self._pick_record = _with_null(pick) if self._dropped else pick
+        self._pick_record = _with_null(pick) if self.dropped_fields else pick
         self.missing = tuple(columns[position].missing if position < len(columns) else None for position in stored)
         # from key values + record values to the order of columns
         stored_at, first = {number: at for at, number in enumerate(table.key_columns)}, len(key_types)
         stored_at |= {number: first + at for at, number in enumerate(table.record_columns) if number != ROW_ID}
-        self._pick_row = picker([stored_at[column.id] for column in columns])
+        self.in_column_order = picker([stored_at[column.id] for column in columns])
 
         shared = {} if other is None else other._indexes_for(table)
         self.indexes: tuple[IndexLayout, ...] = tuple(
@@ -135,11 +132,13 @@ class TableLayout:
         self.primary_index = None if table.primary_index is None else self.indexes[0]
         for index in self.indexes:
             if index.reads_own_entries:
-                index.decode_row = self.decode
+                index.fetch_rows = lambda space, row_keys: StoredRows(space).fetch(self, row_keys)
         # those that a foreign key can use
         self.referable_indexes = tuple([index for index in self.indexes if index.index.is_unique and index.plain])
         self.plain_indexes = tuple([index for index in self.indexes if is_plain_index(index.index)])
         self.expiry = Expiry.of(self.indexes)
+        # for reader(): a row with the values that decide whether it has expired; empty if rows do not expire
+        self.expiry_sources = () if self.expiry is None else self.expiry.sources(self.positions)
         self.not_null = tuple(
             position
             for position, column in enumerate(columns)
@@ -284,36 +283,13 @@ class TableLayout:
         """(whole key, record); `row_id` is for tables with a hidden key."""
         return self.keys.prefix + self.row_key(row, row_id), self.record(row)
 
-    def read(self, source: TransactionKeySpace | Snapshot, key: bytes) -> Row | None:
-        """The stored row at a whole key, even if it has expired."""
-        record = source.get(key)
-        return None if record is None else self.decode(key, record, source)
-
-    def decode(self, key: bytes, record: bytes, source: RowSource | None) -> Row:
-        """The row with this whole key and record; columns added after it was written have their `missing` value.
-        `source` has given the record, and gives its large values. None is only for a record that cannot have any."""
-        if source is not None and tag_count(record):
-            record = LargeValues(source).record(key, record, self._fields_of(self.positions))
-        if self._dropped:
-            return self._pick_row(self.keys.decode(key) + self._kept_fields(record))
-        return self._pick_row(self.keys.decode(key) + self.record_codec.decode(record, self.missing))
-
-    def records(
-        self, source: TransactionKeySpace | Snapshot, keys: Sequence[bytes], columns: Container[int]
-    ) -> list[bytes | None]:
-        """The records at these whole keys, without tags. A large value is NULL unless its id is among `columns`."""
-        values, fields = LargeValues(source), self._fields_of(columns)
-        return [
-            values.record(key, record, fields) if record and tag_count(record) else record
-            for key, record in zip(keys, source.multi_get(keys), strict=True)
-        ]
-
-    def _fields_of(self, columns: Container[int]) -> list[int]:
+    def fields_of(self, columns: Container[int]) -> list[int]:
+        """The places in a record of the columns with these ids."""
         return [at for at, number in enumerate(self.table.record_columns) if number in columns]
 
-    def _kept_fields(self, record: bytes) -> Row:
+    def kept_fields(self, record: bytes) -> Row:
         """The record's values without those of dropped columns, whose types are no longer known."""
-        field, dropped = self.record_codec.field, self._dropped
+        field, dropped = self.record_codec.field, self.dropped_fields
         values: list[Any] = [
             None if at in dropped else field(record, at, missing) for at, missing in enumerate(self.missing)
         ]

@@ -1,6 +1,6 @@
 """The rows of the database as one transaction sees them: the state that its statements share.
 
-RowTransaction      keyspaces, layouts, fences read, deferred checks
+RowTransaction      keyspaces, layouts, fences read, deferred checks; a TableReader (reader.py)
   RowStatement      one statement: its writers, what is checked when it ends         (statement.py)
     TableWriter     inserts, updates, deletes of one table                           (writer.py)
 """
@@ -35,15 +35,16 @@ from phantomdb.query.catalog.keys import ROWS_PREFIX, VERSION_KEY, id_range
 from phantomdb.query.catalog.sequences import SequenceStore
 from phantomdb.query.catalog.storage import CatalogCache, Upgrade, fence_key
 from phantomdb.query.errors import FeatureNotSupported, ObjectInUse, StatementTooComplex
+from phantomdb.query.indexes.keys import ID_BYTES, Row
 from phantomdb.query.tables.deferred_triggers import DeferredTriggers, Fired
 from phantomdb.query.tables.layout_cache import LayoutCache
+from phantomdb.query.tables.reader import StoredRows, TableReader
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import Store
     from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import ForeignKey, Index, Table, Trigger
-    from phantomdb.query.indexes.keys import Row
     from phantomdb.query.tables.layout import TableLayout
     from phantomdb.query.tables.row_triggers import BlockTrigger
 
@@ -174,13 +175,12 @@ def row_locks(space: TransactionKeySpace, layout: TableLayout, key: bytes, mode:
     entries in the unique indexes that a foreign key can use: there a child looks for its parent, and a change of
     these columns is a delete."""
     locks, indexes = [(_ROWS + key, mode)], layout.referable_indexes
-    if locks_entries(layout, mode) and (row := layout.read(space, key)) is not None:
-        row_key = key[len(layout.keys.prefix) :]
+    if locks_entries(layout, mode) and (row := StoredRows(space).get(layout, row_key := key[ID_BYTES:])) is not None:
         locks += [(_ROWS + entry, mode) for index in indexes for entry in index.entries(row, row_key)]
     return locks
 
 
-class RowTransaction(RowsFields):
+class RowTransaction(RowsFields, TableReader):
     """One for each transaction that touches rows. Like the transaction, it must be used by one thread at a time.
 
     `catalog`: what the transaction sees; assign it again after the transaction changes it.
@@ -371,31 +371,6 @@ class RowTransaction(RowsFields):
         return False
 
     # ---- rows
-
-    def get(self, layout: TableLayout, row_key: bytes) -> Row | None:
-        """The row, or None if it does not exist or has expired."""
-        row = layout.read(self.space, layout.key_of(row_key))
-        return row if row is None or layout.expiry is None or layout.expiry.is_alive(row, self.now) else None
-
-    def scan(
-        self, layout: TableLayout, start: bytes | None = None, stop: bytes | None = None, *, reverse: bool = False
-    ) -> Iterator[tuple[bytes, Row]]:
-        """(row key, row) between two whole keys, without expired rows."""
-        first, last = layout.range()
-        decode, skipped = layout.decode, len(layout.keys.prefix)
-        is_alive = self.life_test(layout)
-        for key, record in (scan := self.space.scan(start or first, stop or last, reverse)):
-            row = decode(key, record, scan)
-            if is_alive is None or is_alive(row):
-                yield key[skipped:], row
-
-    def life_test(self, layout: TableLayout) -> Callable[[Row], bool] | None:
-        """A function that tells whether a row is still alive; None if rows of the table do not expire."""
-        expiry = layout.expiry
-        if expiry is None:
-            return None
-        now = self.now
-        return lambda row: expiry.is_alive(row, now)
 
     def clear(self, layout: TableLayout) -> None:
         """Removes all rows and index entries (TRUNCATE). The caller handles foreign keys that reference the table."""

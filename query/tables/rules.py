@@ -30,6 +30,7 @@ from phantomdb.query.plans.rewrite import columns_of
 from phantomdb.query.support.bounded import Bounded
 from phantomdb.query.tables import violations
 from phantomdb.query.tables.actions import plan_actions
+from phantomdb.query.tables.reader import StoredRows
 from phantomdb.query.tables.row_triggers import BlockTrigger, Event
 from phantomdb.query.tables.rows import DEFAULT
 from phantomdb.query.tables.serials import SerialsAhead, placed_position, placing
@@ -382,6 +383,11 @@ class TableRules(RowRules):
         if owner is None:
             return None
         return owner[0][len(keys.prefix) :] if index is None else owner[1]
+
+    def written_row(self, core: TransactionCore, row_key: bytes, record: bytes) -> Sequence[Value]:
+        """The row with a record that the transaction has made."""
+        layout = self.layout
+        return StoredRows(TransactionKeySpace(core, ROWS_PREFIX)).decode(layout, layout.keys.prefix + row_key, record)
 
     def sweep(self, rows: RowTransaction | None, row_key: bytes, unfinished: Unfinished) -> bool:
         """Removes a row that holds a key if it has expired by the clock of `rows`; returns whether it had."""

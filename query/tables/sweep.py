@@ -15,7 +15,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from phantomdb.core.storage.transactions import KeyTransaction
-from phantomdb.query.catalog.objects import IndexState, Table
+from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import IntegrityViolation
 from phantomdb.query.tables.layout import TableLayout
 from phantomdb.query.tables.rows import RowTransaction, TableStore
@@ -67,11 +67,8 @@ def sweep_before_change(rows: RowTransaction, after: Table) -> None:
 def _sweep_some(rows: RowTransaction, table: int, first: int, start: bytes) -> tuple[Swept, tuple[int, bytes] | None]:
     """Removes the next batch, beginning in range number `first` at the key `start`; returns the position to continue
     from, None at the end."""
-    definition = rows.catalog.get(table)
-    if not isinstance(definition, Table) or not _expires(definition):
+    if not isinstance(rows.catalog.get(table), Table) or (layout := rows.layout(table)).expiry is None:
         return Swept(), None
-    layout = rows.layout(table)
-    assert layout.expiry is not None
     row_keys: dict[bytes, None] = {}  # a row may have several entries
     entry_count, position = 0, None
     for number, (index, (low, high)) in enumerate(layout.expiry.expired(rows.now)):
@@ -89,20 +86,9 @@ def _sweep_some(rows: RowTransaction, table: int, first: int, start: bytes) -> t
     return _remove(rows, layout, list(row_keys)), None
 
 
-def _expires(table: Table) -> bool:
-    return any(index.ttl_s is not None and index.state is IndexState.PUBLIC for index in table.indexes)
-
-
 def _remove(rows: RowTransaction, layout: TableLayout, row_keys: list[bytes]) -> Swept:
-    """Removes those of the rows that have expired. The rows themselves decide, not the index."""
-    gone = []
-    assert layout.expiry is not None
-    keys = [layout.key_of(row_key) for row_key in row_keys]
-    for row_key, key, record in zip(row_keys, keys, rows.space.multi_get(keys), strict=True):
-        if record is not None:
-            row = layout.decode(key, record, rows.space)
-            if not layout.expiry.is_alive(row, rows.now):
-                gone.append(row_key)
+    """Removes those of the rows that have expired."""
+    gone = rows.expired_keys(layout, row_keys)
     is_parent = any(key.target == layout.table.id for key in layout.table.foreign_keys) or (
         bool(rows.catalog.referencing(layout.table.id))
     )

@@ -186,7 +186,7 @@ class Bank:
             for index in layout.indexes:
                 wanted: dict[bytes, bytes] = {}
                 for key, record in rows.space.scan(*layout.range()):
-                    wanted |= index.entries(layout.decode(key, record, None), key[len(layout.keys.prefix) :])
+                    wanted |= index.entries(rows.decode(layout, key, record), key[len(layout.keys.prefix) :])
                 assert dict(rows.space.scan(index.keys.start, index.keys.stop)) == wanted, index.index.name
 
 

@@ -320,8 +320,8 @@ MUTATIONS = {
         "tests/query/tables/test_maintenance.py::test_the_sweeper_obeys_foreign_keys",
     ),
     "the sweeper removes rows that have not expired": Mutation(
-        "query/tables/sweep.py",
-        "not layout.expiry.is_alive(row, rows.now)",
+        "query/tables/reader.py",
+        "not expiry.is_alive(row, now)",
         "True",
         "tests/query/tables/test_maintenance.py::test_a_row_that_is_alive_is_never_removed",
     ),

@@ -3,10 +3,10 @@
 from collections.abc import Container
 from typing import Self, TypeAlias, final
 
-from phantomdb.core._ext.storage.engine import Engine, Scan, Snapshot
+from phantomdb.core._ext.storage.engine import Engine, Reader, Scan
 from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace, TransactionScan
 
-LargeValueSource: TypeAlias = TransactionCore | TransactionKeySpace | TransactionScan | Scan | Snapshot
+LargeValueSource: TypeAlias = TransactionCore | TransactionKeySpace | TransactionScan | Scan | Reader
 
 def tag_count(stored: bytes) -> int:
     """How many large values a stored row has."""

@@ -15,6 +15,7 @@ from phantomdb.query._ext.values import FieldMismatch
 from phantomdb.query.catalog.keys import ID_BYTES
 from phantomdb.query.planning.digits import Scales, Source, is_free
 from phantomdb.query.plans import plan
+from phantomdb.query.tables.reader import StoredRows
 from phantomdb.query.values import BYTES, Kind, Type
 
 if TYPE_CHECKING:
@@ -153,7 +154,7 @@ class ColumnReader:
         """The records at these whole keys, for table()."""
         sources = [key.source for key in self._keys]
         columns = {one.stored if isinstance(one, plan.FieldSource) else one for one in sources}
-        return self._layout.records(source, keys, columns)
+        return StoredRows(source).records(self._layout, keys, columns)
 
     def table(self, keys: Sequence[bytes], records: Sequence[bytes | None]) -> pa.Table:
         """The rows that have a record."""

@@ -23,7 +23,6 @@ from phantomdb.query.executors.copies.columns import (
     key_of,
 )
 from phantomdb.query.executors.vector.connections import DuckConnection, StoredTable
-from phantomdb.query.executors.vector.table_reading import expired_keys
 from phantomdb.query.planning.digits import Source
 
 if TYPE_CHECKING:
@@ -59,7 +58,7 @@ class CopyReading:
         if own is None or changed is None:
             return None
         columns = self._held[copy][1]
-        expired = set(map(layout.key_of, expired_keys(layout, rows)))
+        expired = set(map(layout.key_of, rows.expired_keys(layout)))
         replaced = list(changed.union(own) - expired)
         if len(replaced) + len(expired) > most or not all(key in columns for key in keys):
             return None

@@ -372,7 +372,7 @@ class Assembly:
         return list(map(self.expression, expressions))
 
     def is_alive(self, layout: TableLayout, start: int) -> list[RowExpression]:
-        """The test that a row has not expired; the frame has all its columns from slot `start` on."""
+        """The test that a row has not expired; the frame has the layout's `expiry_sources` from slot `start` on."""
         if layout.expiry is None:
             return []
         alive, stop, context = layout.expiry, start + len(layout.table.columns), self.context

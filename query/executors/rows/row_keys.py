@@ -18,11 +18,11 @@ def by_key(preparer: Preparer, node: plan.RowsByKey, listed: Callable[..., list[
     layout = preparer.engine.tables.layouts.of(preparer.catalog.table(node.table))
     preparer.statistics(node.table)
     columns = tuple([item.column for item in node.columns])
+    sources = [*[item.source for item in node.columns], *layout.expiry_sources]
 
     def make(assembly: Assembly) -> Operator:
-        stored = [column.id for column in layout.table.columns] if layout.expiry is not None else []
-        base = assembly.block(columns, len(stored))
-        reader = layout.reader(preparer.engine.store.engine, [*(item.source for item in node.columns), *stored])
+        base = assembly.block(columns, len(layout.expiry_sources))
+        reader = layout.reader(preparer.engine.store.engine, sources)
         tests = assembly.is_alive(layout, base + len(columns))
         return KeyedRead(reader, FunctionValue(listed, [assembly.expression(node.keys)], True), tests, base)
 

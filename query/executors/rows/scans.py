@@ -599,11 +599,8 @@ class _Scan:
     # ---------------------------------------------------------------- operators
 
     def _make(self, assembly: Assembly) -> Operator:
-        access, table = self.access, self.table
-        sources = self._sources()
-        extra: list[plan.Source] = []
-        if self.layout.expiry is not None:  # expiry depends on all columns of a row
-            extra += [column.id for column in table.columns]
+        access, sources = self.access, self._sources()
+        extra: list[plan.Source | None] = [*self.layout.expiry_sources]
         if not access.is_once:
             extra.append(plan.ROW_KEY)
         width = len(self.columns)

@@ -71,9 +71,8 @@ def ranked_scan(
         details["Filter"] = access.rest
 
     def make(assembly: Assembly) -> Operator:
-        for_expiry = [column.id for column in table.columns] if layout.expiry is not None else []
-        base, key_slot = assembly.block(columns, len(for_expiry)), assembly.block([sort_key.column])
-        rows = layout.reader(engine, [*(item.source for item in stored), *for_expiry])
+        base, key_slot = assembly.block(columns, len(layout.expiry_sources)), assembly.block([sort_key.column])
+        rows = layout.reader(engine, [*(item.source for item in stored), *layout.expiry_sources])
         tests = [*assembly.is_alive(layout, base + len(columns)), *assembly.expressions(access.rest)]
         search = _searcher(assembly, placement, layout, node, access)
         unranked = (

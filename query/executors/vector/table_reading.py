@@ -24,7 +24,6 @@ from phantomdb.query.functions.duckdb_casts import FREE_SCALE
 from phantomdb.query.indexes.keys import ByteRange
 from phantomdb.query.planning.digits import Scales, Source
 from phantomdb.query.plans import plan
-from phantomdb.query.tables.indexes import scan_index
 from phantomdb.query.tables.layout import TableLayout
 from phantomdb.query.tables.rows import RowTransaction
 from phantomdb.query.values import BYTES, Kind, Type
@@ -55,18 +54,6 @@ def projection_of(layout: TableLayout, scan: plan.Scan, scaled: Sequence[int] = 
         return list(zip(sources_of(scan, scaled), [*types, *[types[position] for position in scaled]], strict=True))
     source = layout.table.primary_key[0] if not layout.has_hidden_key else plan.ROW_KEY  # for the row count
     return [(source, BYTES if source == plan.ROW_KEY else layout.table.column_by_id(source).type)]
-
-
-def expired_keys(layout: TableLayout, rows: RowTransaction) -> list[bytes]:
-    """The row keys of expired rows that have not been removed yet."""
-    if layout.expiry is None:
-        return []
-    return [
-        row_key
-        for index, (start, stop) in layout.expiry.expired(rows.now)
-        for row_key in scan_index(rows, index, start, stop)
-        if rows.get(layout, row_key) is None
-    ]
 
 
 class TableReading:
@@ -165,7 +152,7 @@ class TableReading:
         """Yields the rows in batches. Raises _OtherScale if they must be read again with other scales."""
         import pyarrow as pa
 
-        expired = expired_keys(self.layout, self.rows)
+        expired = self.rows.expired_keys(self.layout)
         columns = self._columns()
         row_key = [ArrowColumn("row key", FROM_ROW_KEY, 0, int(Kind.BYTES))] if expired else []
         count = 0

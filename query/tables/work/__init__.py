@@ -29,7 +29,7 @@ from phantomdb.query._ext.rows import SortedEntries
 from phantomdb.query._ext.rows.documents import DocumentRows
 from phantomdb.query.catalog import constraints as catalog_constraints
 from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.catalog.keys import CATALOG_PREFIX, ID_BYTES, ROWS_PREFIX, id_prefix, id_range, statistics_key
+from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, id_prefix, id_range, statistics_key
 from phantomdb.query.catalog.objects import IndexState, Table
 from phantomdb.query.catalog.work import (
     BuildIndex,
@@ -58,6 +58,7 @@ from phantomdb.query.errors import ExclusionViolation, UniqueViolation
 from phantomdb.query.indexes.keys import Row, picker
 from phantomdb.query.indexes.layout import IndexLayout
 from phantomdb.query.plans.plan import ROW_KEY
+from phantomdb.query.tables.reader import StoredRows
 from phantomdb.query.tables.rows import RowTransaction, TableStore
 from phantomdb.query.tables.statement import RowStatement
 from phantomdb.query.tables.work import partitions, rewriting
@@ -214,20 +215,20 @@ def _add_selected_entries(rows: RowTransaction, writer: TableWriter, index: Inde
     as_row = picker([1 + inputs.index(at) if at in inputs else len(columns) for at in range(len(table.columns))])
     for first in range(0, len(found), BATCH_ROWS):
         stopping.check()
-        page = [(as_row((*values, None)), cast("bytes", values[0])) for values in found[first : first + BATCH_ROWS]]
+        page = [(cast("bytes", values[0]), as_row((*values, None))) for values in found[first : first + BATCH_ROWS]]
         if index.index.is_unique:
             _prefetch_entries(core, index, page)
-            for row, row_key in page:
+            for row_key, row in page:
                 writer.add_entries(index, row, row_key)
         else:
-            rows.space.write(entry for row, row_key in page for entry in index.new_entries(core, row, row_key).items())
+            rows.space.write(entry for row_key, row in page for entry in index.new_entries(core, row, row_key).items())
     return True
 
 
-def _prefetch_entries(core: TransactionCore, index: IndexLayout, found: Iterable[tuple[Row, bytes]]) -> None:
-    """Asks the groups at once who has the keys that these rows, each with its row key, need in a unique index."""
+def _prefetch_entries(core: TransactionCore, index: IndexLayout, found: Iterable[tuple[bytes, Row]]) -> None:
+    """Asks the groups at once who has the keys that these rows, each after its row key, need in a unique index."""
     if (routing := core.engine.routing) is not None and core.engine.has_rules:
-        keys = [entry for row, row_key in found for entry, value in index.entries(row, row_key).items() if value]
+        keys = [entry for row_key, row in found for entry, value in index.entries(row, row_key).items() if value]
         routing.prefetch([_ROWS + key for key in keys], core.snapshot_timestamp)
 
 
@@ -240,7 +241,7 @@ def _add_entries(
     is_alive = rows.life_test(layout)
     if index.index.is_unique and core.engine.has_rules:
         pairs = rows.space.scan(start, stop, False, most if index.plain else SLOW_BATCH_ROWS)
-        _prefetch_entries(core, index, ((layout.decode(key, record, core), key[ID_BYTES:]) for key, record in pairs))
+        _prefetch_entries(core, index, StoredRows(rows.space).decoded(layout, pairs))
     if is_alive is None and not index.index.is_exclusion:
         mark, added = core.mark(), None
         if index.plain is not None:

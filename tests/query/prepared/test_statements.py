@@ -388,7 +388,7 @@ def stored(sql: SqlSession) -> list[list[tuple[bytes, bytes]]]:
             for index in layout.indexes:
                 wanted: dict[bytes, bytes] = {}
                 for key, record in pairs:
-                    wanted |= index.entries(layout.decode(key, record, None), key[len(layout.keys.prefix) :])
+                    wanted |= index.entries(rows.decode(layout, key, record), key[len(layout.keys.prefix) :])
                 assert dict(rows.space.scan(index.keys.start, index.keys.stop)) == wanted, index.index.name
             found.append(sorted((b"" if layout.has_hidden_key else key, record) for key, record in pairs))
         return found

@@ -13,10 +13,9 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.query.catalog.constraints import SELF, ForeignKeyDefinition, KeyDefinition
 from phantomdb.query.catalog.objects import Action
 from phantomdb.query.errors import ForeignKeyViolation, NotNullViolation, UniqueViolation
-from phantomdb.query.tables.indexes import find
 from phantomdb.query.tables.statement import RowStatement
 from phantomdb.query.values import DOUBLE, INT, NUMERIC, TEXT
-from tests.support.tables.rows import House, literal, stored
+from tests.support.tables.rows import House, literal, stored, through
 
 
 @pytest.fixture
@@ -300,8 +299,8 @@ def test_a_deferred_unique_key_allows_duplicates_until_commit(house: House, is_d
             statement.writer(table).insert(change)
             statement.finish()
         index = rows.layout(table).indexes[0]
-        assert len(list(find(rows, index, (1,)))) == 3  # none is lost to readers of the index
-        assert len(list(find(rows, index, (2,)))) == 1
+        assert len(through(rows, rows.layout(table), index, (1,))) == 3  # none is lost to readers of the index
+        assert len(through(rows, rows.layout(table), index, (2,))) == 1
         statement = RowStatement(rows)
         for row_key, row in list(rows.scan(rows.layout(table))):
             if row[0] in (1, 3):

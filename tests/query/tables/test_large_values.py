@@ -110,7 +110,7 @@ def test_a_row_with_tags_is_never_taken_for_a_record(db: phantomdb.Database) -> 
     create(db)
     layout = TableLayout(table_of(db, "t"))
     with pytest.raises(CorruptionError):
-        layout.decode(*next(keys_of(db).scan(*layout.range())), None)
+        layout.record_codec.decode(next(keys_of(db).scan(*layout.range()))[1], layout.missing)
 
 
 def test_the_format_rises_with_the_first_large_value(db: phantomdb.Database) -> None:

@@ -22,6 +22,7 @@ from phantomdb.query.indexes.keys import OrderedKeys, after
 from phantomdb.query.indexes.ordered import value_at
 from phantomdb.query.tables.layout import TableLayout
 from phantomdb.query.tables.layout_cache import LayoutCache
+from phantomdb.query.tables.reader import StoredRows
 from phantomdb.query.tables.statement import RowStatement
 from phantomdb.query.values import (
     BIGINT,
@@ -101,7 +102,7 @@ def test_a_decoded_row_equals_the_encoded_one(given_: tuple[Table, list[tuple[An
         key, record = layout.encode(row, number if table.has_hidden_key else None)
         assert key.startswith(b"\0\0\0\7")
         assert layout.range()[0] < key < layout.range()[1]
-        assert same(layout.decode(key, record, None), row)
+        assert same(StoredRows(None).decode(layout, key, record), row)
 
 
 def _order(value: Any, type_: Type) -> Any:

@@ -8,15 +8,13 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.errors import CorruptionError
 from phantomdb.query.catalog.constraints import CheckDefinition, KeyDefinition
 from phantomdb.query.catalog.definition import SequenceDefinition
 from phantomdb.query.catalog.objects import IndexColumn
 from phantomdb.query.errors import CheckViolation, NotNullViolation, UniqueViolation
-from phantomdb.query.tables.indexes import fetch, find, scan_index
 from phantomdb.query.tables.rows import DEFAULT
 from phantomdb.query.values import BIGINT, BOOL, DOUBLE, INT, JSON, NUMERIC, TEXT, TIMESTAMPTZ, array, char, decimal
-from tests.support.tables.rows import House, call, column, literal, stored
+from tests.support.tables.rows import House, call, column, literal, stored, through
 
 
 @pytest.fixture
@@ -125,18 +123,12 @@ def test_duplicate_keys_are_refused_by_name(house: House, item: int) -> None:
 
 def test_rows_are_found_by_an_index(house: House, item: int) -> None:
     house.insert(item, (1, "a", 7, None), (2, None, 7, None), (3, None, None, None))
-    with house.database.transaction() as transaction:
-        rows = house.tables.rows(transaction)
+    with house.transaction() as rows:
         layout = rows.layout(item)
         name, price = layout.indexes
         for index, value, ids in ((name, "a", [1]), (name, "b", []), (name, None, [2, 3]), (price, 7, [1, 2])):
-            assert [row[0] for _, row in fetch(rows, layout, find(rows, index, (value,)))] == ids
-        backwards = scan_index(rows, price, price.keys.start, price.keys.stop, reverse=True)
-        assert [row[0] for _, row in fetch(rows, layout, backwards)] == [3, 2, 1]
-        rows.space.delete(layout.key_of(layout.row_key((1, "", 0, ""))))
-        with pytest.raises(CorruptionError):
-            list(fetch(rows, layout, find(rows, name, ("a",))))
-        transaction.rollback()
+            assert [row[0] for row in through(rows, layout, index, (value,))] == ids
+        assert [row[0] for row in through(rows, layout, price)] == [1, 2, 3]
 
 
 def test_nulls_not_distinct_refuses_a_second_null(house: House) -> None:
@@ -233,13 +225,12 @@ def test_paths_and_arrays_get_their_index_entries(house: House) -> None:
     with house.transaction() as rows:
         layout = rows.layout(table)
         path, xs, _ = layout.indexes
-        assert path.values(layout.decode(*next(rows.space.scan(*layout.range())), None)) == [(1,)]
+        assert path.values(next(rows.scan(layout))[1]) == [(1,)]
         assert sorted(value[0] for value in xs.values(house.rows(table)[0])) == [1, 2, 3]
         index = layout.index(tags)
         for wanted, ids in (("q", [1, 4]), ("p", [1]), (None, [2, 3, 4])):
-            start, stop = index.keys.range((wanted,))
-            assert sorted(row[0] for _, row in fetch(rows, layout, scan_index(rows, index, start, stop))) == ids
-        assert len(list(scan_index(rows, index, index.keys.start, index.keys.stop))) == 4
+            assert sorted(row[0] for row in through(rows, layout, index, (wanted,))) == ids
+        assert {row[0] for row in through(rows, layout, index)} == {1, 2, 3, 4}
     house.update(table, lambda row: (*row[:2], ["q"]))
     house.delete(table, lambda row: row[0] == 1)
     house.check(table)

@@ -11,13 +11,20 @@ from phantomdb.query.catalog import constraints, definition
 from phantomdb.query.catalog.catalog import PUBLIC_ID, Catalog
 from phantomdb.query.catalog.objects import IndexColumn, StoredExpression, Table
 from phantomdb.query.catalog.work import Change
+from phantomdb.query.indexes.layout import IndexLayout
 from phantomdb.query.plans.plan import Call, Column, Expression, Literal
 from phantomdb.query.tables import work
+from phantomdb.query.tables.layout import TableLayout
 from phantomdb.query.tables.rows import RowTransaction, TableStore
 from phantomdb.query.tables.statement import RowStatement
 from phantomdb.query.tables.writer import TableWriter
 from phantomdb.query.upgrade import upgraded
 from phantomdb.query.values import BOOL, INT, Type
+
+
+def through(rows: RowTransaction, layout: TableLayout, index: IndexLayout, values: tuple[Any, ...] = ()) -> list[Any]:
+    """The row of each entry that begins with these values, in the order of the index."""
+    return [rows.get(layout, index.row_key(*entry)) for entry in rows.space.scan(*index.keys.range(values))]
 
 
 class Work(NamedTuple):
@@ -120,7 +127,7 @@ class House:
             for index in layout.indexes:
                 wanted: dict[bytes, bytes] = {}
                 for key, record in stored:
-                    wanted |= index.entries(layout.decode(key, record, None), key[4:])
+                    wanted |= index.entries(rows.decode(layout, key, record), key[4:])
                 found = dict(rows.space.scan(index.keys.start, index.keys.stop))
                 assert found == wanted, index.index.name
                 for key, value in found.items():

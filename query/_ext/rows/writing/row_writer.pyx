@@ -458,7 +458,7 @@ cdef class RowWriter:
         if other is None or (index is not None and other == row_key):
             put(self.core, key, PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value))
             return
-        row = self.rules.layout.decode(self.rules.layout.key_of(row_key), record, self.core)
+        row = self.rules.written_row(self.core, row_key, record)
         if index is None:
             raise self.rules.duplicate_row(self.core, key, row)
         self.rules.share_key(self.core, self.rows, index.layout, key, row)

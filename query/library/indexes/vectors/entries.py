@@ -186,13 +186,12 @@ class VectorLayout(IndexLayout):
 
     def _sample(self, space: TransactionKeySpace, row_keys: list[bytes], row_count: int) -> list[bytes]:
         """The points of some of these rows, in random order."""
-        size, prefix, points = training.sample_size(row_count, self._codec.dimensions), id_prefix(self._table), []
+        size, points = training.sample_size(row_count, self._codec.dimensions), []
         random.Random(row_count).shuffle(row_keys)
         for start in range(0, len(row_keys), FETCHED_ROWS):
             check()
-            keys = [prefix + row_key for row_key in row_keys[start : start + FETCHED_ROWS]]
-            for key, record in zip(keys, space.multi_get(keys), strict=True):
-                if record is not None and (point := self._point(self.decode_row(key, record, space))) is not None:
+            for _, row in self.fetch_rows(space, row_keys[start : start + FETCHED_ROWS]):
+                if (point := self._point(row)) is not None:
                     points.append(point)
             if len(points) >= size:
                 break

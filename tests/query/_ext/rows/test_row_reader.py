@@ -20,11 +20,10 @@ from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KE
 from phantomdb.query.catalog.objects import IndexColumn
 from phantomdb.query.catalog.storage import VERSION_BYTES
 from phantomdb.query.plans.plan import ROW_KEY
-from phantomdb.query.tables.indexes import fetch, scan_index
 from phantomdb.query.tables.layout import TableLayout
 from phantomdb.query.tables.rows import RowTransaction
 from phantomdb.query.values import BIGINT, INT, TEXT, Kind, Type, char, decimal
-from tests.support.tables.rows import House
+from tests.support.tables.rows import House, through
 from tests.support.tables.values import VALUES
 
 
@@ -166,9 +165,7 @@ def test_reads_in_a_transaction_see_its_uncommitted_writes(house: House) -> None
         assert reader.range(core, *layout.range()) == [row for _, row in made.rows.scan(layout)]
         index = layout.indexes[0]
         for number in (1, 2):
-            start, stop = index.keys.range((number,))
-            wanted = [row for _, row in fetch(made.rows, layout, scan_index(made.rows, index, start, stop))]
-            assert reader.through(core, index, (number,)) == wanted
+            assert reader.through(core, index, (number,)) == through(made.rows, layout, index, (number,))
         assert len(reader.through(core, index, (2,))) == 4
 
 
