@@ -1,4 +1,4 @@
-"""The library and the SQL frontend are plug-ins: in a copy of the package without them, the other frontends work."""
+"""The library and the SQL frontend are plug-ins: in a copy of the package without them, what is left works."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from typing import Any
 import pytest
 
 import phantomdb
+from phantomdb.frontends.sql.system import all_tables
 
 pytestmark = pytest.mark.slow
 
-DELETED = "query/library", "frontends/sql"
 MADE_BY_SQL = """
     CREATE EXTENSION citext;
     CREATE EXTENSION pg_trgm;
@@ -47,11 +47,14 @@ import json, sys
 from importlib.util import find_spec
 import phantomdb
 
-assert not find_spec("phantomdb.query.library") and not find_spec("phantomdb.frontends.sql")
+assert not find_spec("phantomdb.query.library")
 
 def graphql(text):
     result = db.graphql(text)
     return result.errors[0]["message"] if result.errors else result.data
+
+def sql(text):
+    return db.sql(text).fetchall()
 
 def outcome(expression):
     try:
@@ -64,13 +67,14 @@ with phantomdb.open(sys.argv[1]) as db:
 """
 
 Run = Callable[..., list[Any]]
+WITH_SQL = pytest.mark.parametrize("reduced", [("query/library",)], ids=["with SQL"], indirect=True, scope="module")
 
 
 @pytest.fixture(scope="module")
-def reduced(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def reduced(tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest) -> Path:
     folder = tmp_path_factory.mktemp("reduced")
     shutil.copytree(Path(phantomdb.__file__).parent, folder / "phantomdb")
-    for name in DELETED:
+    for name in getattr(request, "param", ("query/library", "frontends/sql")):
         shutil.rmtree(folder / "phantomdb" / name)
     return folder
 
@@ -165,3 +169,37 @@ def test_what_is_missing_is_refused_by_name(run: Run, folder: Path) -> None:
     with phantomdb.open(folder, read_only=True) as db:  # which repairs nothing: the indexes have stayed as they were
         db.verify()
         assert db.sql("SELECT id FROM page WHERE body LIKE '%een te%'").fetchall() == [(1,)]
+
+
+@WITH_SQL
+def test_sql_reads_every_system_table(run: Run, folder: Path) -> None:
+    with phantomdb.open(folder) as db:
+        db.sql("CREATE TEXT SEARCH CONFIGURATION fr (COPY = french); CREATE TYPE span AS RANGE (subtype = float8)")
+    names = list(all_tables())
+    outcomes = dict(zip(names, run(*[f"len(sql('SELECT * FROM {name}'))" for name in names]), strict=True))
+    assert {name: outcome for name, outcome in outcomes.items() if not isinstance(outcome, int)} == {}
+    assert [outcomes[f"pg_catalog.pg_{name}"] for name in ("range", "ts_parser", "ts_dict")] == [0, 0, 0]
+    assert run(
+        "sql('SELECT cfgname FROM pg_ts_config')",
+        """sql("SELECT column_name FROM information_schema.columns WHERE table_name = 'page' ORDER BY 1")""",
+        """sql("SELECT pg_partition_root('book')")""",
+        "sql('CREATE SCHEMA s; DROP SCHEMA s; SELECT title FROM book')",
+    ) == [[["fr"]], [["body"], ["id"]], [[None]], [["Tea"]]]
+
+
+@WITH_SQL
+def test_sql_refuses_what_is_missing_by_name(run: Run, folder: Path) -> None:
+    with phantomdb.open(folder) as db:
+        db.sql("""
+            CREATE TEXT SEARCH CONFIGURATION fr (COPY = french);
+            CREATE TABLE parts (id int) PARTITION BY HASH (id);
+            CREATE TABLE part PARTITION OF parts FOR VALUES WITH (MODULUS 2, REMAINDER 0)""")
+    names = {
+        "CREATE TEXT SEARCH CONFIGURATION de (COPY = german)": "a text search configuration needs the library",
+        "ALTER TEXT SEARCH CONFIGURATION fr DROP MAPPING FOR word": "the text search parser needs the library",
+        "SET default_text_search_config = german": "a text search setting needs the library",
+        "SELECT * FROM ts_stat('SELECT 1')": "function ts_stat",
+        "INSERT INTO parts VALUES (1)": "partitioning by hash needs the library",
+    }
+    for (text, name), outcome in zip(names.items(), run(*[f"sql({text!r})" for text in names]), strict=True):
+        assert name in outcome, text

@@ -58,12 +58,20 @@ INDEX_METHODS = {
     "vectors": ("library.indexes.vectors.method",),
 }
 
-# What other rooms call by name: the module and the function. The caller states the signature.
+# What other rooms call by name: the module, and the function or value. The caller states the type.
 SERVICES = {
+    "a text search configuration": ("library.text_search.configurations", "configuration"),
+    "a text search dictionary": ("library.text_search.configurations", "dictionary"),
+    "a text search setting": ("library.types.text_search.types", "REGCONFIG"),
+    "built-in ranges": ("library.types.ranges.data_types", "BUILT_IN"),
     "elements of a vector": ("library.types.vectors.documents", "elements_of"),
     "indexing of jsonpath": ("library.indexes.inverted.json_paths", "needed_leaves"),
+    "partitioning by hash": ("library._ext.values", "seeded_hash"),
     "restemming": ("library.tables.restemming", "restem"),
     "search of documents": ("library.indexes.collections", "SEARCH"),
     "stemmer version": ("library.text_search.configurations", "version"),
+    "the text search parser": ("library.text_search.tokens", "KINDS"),
+    "ts_rewrite": ("library.text_search.rewriting", "rewritten"),
+    "ts_stat": ("library.text_search.vectors", "statistics"),
     "tsvector_update_trigger": ("library.tables.tsvector_updates", "TsvectorUpdate"),
 }

@@ -37,7 +37,7 @@ def declared(table: str) -> Mapping[str, Any]:
 
 
 def service(name: str) -> object:
-    """The function that the library declares under this name; the caller states its signature. Raises
+    """The function or value that the library declares under this name; the caller states its type. Raises
     FeatureNotSupported if there is no library."""
     return getattr(*_place_of(name))
 

@@ -16,7 +16,15 @@ from phantomdb.query.catalog.alteration import can_change_in_place
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.dependencies import index_columns_of, parts, with_parts_replaced
 from phantomdb.query.catalog.objects import Column, SearchConfiguration, Table
-from phantomdb.query.catalog.search_configurations import NAMES, UNACCENT, bare_name
+from phantomdb.query.catalog.search_configurations import (
+    NAMES,
+    PARSER,
+    UNACCENT,
+    bare_name,
+    configuration,
+    dictionary,
+    token_kinds,
+)
 from phantomdb.query.catalog.types.replaced_values import replace_by_rewriting, replace_in_place
 from phantomdb.query.catalog.work import Change, RowWork
 from phantomdb.query.errors import (
@@ -28,16 +36,11 @@ from phantomdb.query.errors import (
     UniqueViolation,
 )
 from phantomdb.query.functions.text.quoting import quote_ident
-from phantomdb.query.library.text_search import tokens
-from phantomdb.query.library.text_search.configurations import configuration, dictionary
-from phantomdb.query.library.text_search.oids import PARSER
 from phantomdb.query.plans import plan
 from phantomdb.query.values import Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
-
-_KINDS = {name: kind for kind, (name, _) in tokens.KINDS.items()}
 
 
 def _text(path: list[pg.Node]) -> str:
@@ -86,20 +89,21 @@ def bind_alter_configuration(ddl: DdlContext, node: pg.AlterTSConfigurationStmt)
         raise UndefinedObject(f'text search configuration "{text}" does not exist')
     ddl.require_owner(item)
     named, mappings = names_of(node.get("tokentype", [])), dict(item.mappings)
-    if unknown := [name for name in named if name not in _KINDS]:
+    kinds = {name: kind for kind, (name, _) in token_kinds().items()}
+    if unknown := [name for name in named if name not in kinds]:
         raise InvalidParameterValue(f'token type "{unknown[0]}" does not exist')
     chain = tuple([_dictionary(ddl, one["List"]["items"]) for one in node.get("dicts", ())])
     if chain and "blank" in named:
         raise FeatureNotSupported("a mapping for the token type blank is not supported")
-    for kind in dict.fromkeys([_KINDS[name] for name in named] or mappings):
+    for kind in dict.fromkeys([kinds[name] for name in named] or mappings):
         if "replace" in node:
             mappings[kind] = tuple([chain[1] if one == chain[0] else one for one in mappings.get(kind, ())])
         elif chain and kind in mappings and "override" not in node:
-            raise UniqueViolation(f'token type "{tokens.KINDS[kind][0]}" has a mapping already; use ALTER MAPPING')
+            raise UniqueViolation(f'token type "{token_kinds()[kind][0]}" has a mapping already; use ALTER MAPPING')
         elif chain or kind in mappings:
             mappings[kind] = chain
         elif "missing_ok" not in node:
-            raise UndefinedObject(f'mapping for token type "{tokens.KINDS[kind][0]}" does not exist')
+            raise UndefinedObject(f'mapping for token type "{token_kinds()[kind][0]}" does not exist')
     altered = replace(item, mappings=tuple(sorted([pair for pair in mappings.items() if pair[1]])))
     ddl.add(lambda catalog: Change(catalog.with_object(altered)))
 

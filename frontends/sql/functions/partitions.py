@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any
+from typing import Any, cast
 
 from phantomdb.frontends.sql.functions.object_names import define
 from phantomdb.frontends.sql.system import lookup
 from phantomdb.query.catalog.partitions import tree
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.functions.registry import FunctionKind, Like, Overload, Volatility, register, scalar
-from phantomdb.query.library._ext.values import seeded_hash
+from phantomdb.query.support.library_contents import service
 from phantomdb.query.types.user_oids import id_of, oid
 from phantomdb.query.values import BIGINT, BOOL, INT, OID, REGCLASS, TEXT, Kind, Type
 
@@ -43,6 +43,7 @@ def _remainder_of(types: Sequence[Type]) -> Callable[..., int]:
     for type_ in types[1:]:
         if type_.kind not in _BYTES or not type_.is_primitive or not type_.is_canonical:
             raise FeatureNotSupported(f"partitions by the hash of type {type_} are not supported")
+    seeded_hash = cast("Callable[[bytes, int], int]", service("partitioning by hash"))
 
     def remainder(modulus: int, *values: Any) -> int:
         combined = 0

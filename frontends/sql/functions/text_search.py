@@ -5,9 +5,9 @@ The query runs like EXECUTE in a DO block: in the caller's transaction, and with
 
 from __future__ import annotations
 
-from collections import Counter
+from collections.abc import Callable
 from threading import get_ident
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 from weakref import ref
 
 from phantomdb.query import context
@@ -15,11 +15,9 @@ from phantomdb.query.catalog.objects import Function, FunctionParameter
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import FunctionKind, Overload, Volatility, register, scalar
-from phantomdb.query.library.text_search import vectors
-from phantomdb.query.library.text_search.rewriting import rewritten
-from phantomdb.query.library.text_search.vectors import WEIGHT_SHIFT, WEIGHTS
-from phantomdb.query.library.types.text_search.types import TSQUERY, TSVECTOR
 from phantomdb.query.state.routines import SessionRoutines
+from phantomdb.query.support.library_contents import service
+from phantomdb.query.types.registry import named
 from phantomdb.query.values import INT, TEXT, Type, record
 
 if TYPE_CHECKING:
@@ -33,10 +31,6 @@ def _block(name: str, row: Type) -> Function:
     )
 
 
-_VECTORS = _block("ts_stat", record(("vector",), (TSVECTOR,)))
-_RULES = _block("ts_rewrite", record(("target", "substitute"), (TSQUERY, TSQUERY)))
-
-
 def _rows(block: Function, query: str) -> list[Row]:
     """Runs a query, and returns those of its rows that have no NULL."""
     if (caller := context.caller()) is None or context.current().thread != get_ident():
@@ -47,40 +41,36 @@ def _rows(block: Function, query: str) -> list[Row]:
     return [row for row in found if None not in row]
 
 
-def _statistics(query: str, letters: str = "") -> list[tuple[str, int, int]]:
-    """ts_stat(). A lexeme without positions counts once, and has none of the weights."""
-    weights = {weight for weight, letter in enumerate(WEIGHTS) if letter in letters.upper()}
-    documents, entries, check = Counter[bytes](), Counter[bytes](), context.current().check
-    for (vector,) in _rows(_VECTORS, query):
-        check()
-        for lexeme, positions in vectors.lexemes(vector).items():
-            if count := sum(at >> WEIGHT_SHIFT in weights for at in positions) if weights else len(positions) or 1:
-                documents[lexeme] += 1
-                entries[lexeme] += count
-    return [(lexeme.decode(), documents[lexeme], entries[lexeme]) for lexeme in sorted(documents, reverse=True)]
-
-
-register(
-    Overload(
-        "ts_stat",
-        FunctionKind.TABLE,
-        (TEXT, TEXT),
-        TEXT,
-        _statistics,
-        optional=1,
+def _register(tsvector: Type, tsquery: Type) -> None:
+    vectors = _block("ts_stat", record(("vector",), (tsvector,)))
+    rules = _block("ts_rewrite", record(("target", "substitute"), (tsquery, tsquery)))
+    statistics = cast("Callable[[list[Row], str, Callable[[], None]], list[Row]]", service("ts_stat"))
+    rewritten = cast("Callable[..., bytes]", service("ts_rewrite"))
+    register(
+        Overload(
+            "ts_stat",
+            FunctionKind.TABLE,
+            (TEXT, TEXT),
+            TEXT,
+            lambda query, letters="": statistics(_rows(vectors, query), letters, context.current().check),
+            optional=1,
+            volatility=Volatility.VOLATILE,
+            summary="a row for each lexeme in the vectors of a query: in how many it is, and how often",
+            columns=(("word", TEXT), ("ndoc", INT), ("nentry", INT)),
+            operation=Operation.DYNAMIC_QUERY,
+        )
+    )
+    scalar(
+        "ts_rewrite",
+        (tsquery, TEXT),
+        tsquery,
+        lambda query, text: rewritten(query, _rows(rules, text), sorts_result=True),
+        None,
+        "the query with the targets and substitutes that a SELECT gives",
         volatility=Volatility.VOLATILE,
-        summary="a row for each lexeme in the vectors of a query: in how many it is, and how often",
-        columns=(("word", TEXT), ("ndoc", INT), ("nentry", INT)),
         operation=Operation.DYNAMIC_QUERY,
     )
-)
-scalar(
-    "ts_rewrite",
-    (TSQUERY, TEXT),
-    TSQUERY,
-    lambda query, rules: rewritten(query, _rows(_RULES, rules), sorts_result=True),
-    None,
-    "the query with the targets and substitutes that a SELECT gives",
-    volatility=Volatility.VOLATILE,
-    operation=Operation.DYNAMIC_QUERY,
-)
+
+
+if (_vector := named("tsvector")) and (_query := named("tsquery")):  # the library has these types
+    _register(_vector.declare(), _query.declare())

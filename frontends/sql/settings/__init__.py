@@ -15,7 +15,7 @@ from collections.abc import Callable, Container, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from phantomdb.core.storage.locks import LOCK_TIMEOUT_S
 from phantomdb.core.storage.transactions import Isolation
@@ -48,6 +48,7 @@ from phantomdb.query.errors import (
 from phantomdb.query.result import Result, result_of
 from phantomdb.query.roles import Role
 from phantomdb.query.state.settings import EXTRA_CHECKS, checks_in
+from phantomdb.query.support.library_contents import service
 from phantomdb.query.support.time_zones import canonical_name as canonical_zone
 from phantomdb.query.support.time_zones import name_of_offset
 from phantomdb.query.values import TEXT, Type
@@ -57,6 +58,7 @@ if TYPE_CHECKING:
 
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
     from phantomdb.query.sessions.session import Session
+    from phantomdb.query.values import Type
 
 LEVELS: dict[str, Isolation] = {
     "serializable": "serializable",
@@ -112,10 +114,9 @@ def _interval_style(text: str) -> str:
 
 
 def _text_search_config(text: str) -> str:
-    from phantomdb.query.library.types.text_search.types import REGCONFIG
-
+    regconfig = cast("Type", service("a text search setting")).data_type
     try:
-        name = REGCONFIG.data_type.format(REGCONFIG.data_type.parse(text))
+        name = regconfig.format(regconfig.parse(text))
         return name if "." in name else f"pg_catalog.{name}"
     except UndefinedObject:
         raise InvalidParameterValue(f'invalid value for parameter "default_text_search_config": "{text}"') from None

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import re
 import struct
-from collections.abc import Iterable, Mapping, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from phantomdb.query.errors import InvalidParameterValue, ProgramLimitExceeded, SyntaxFailure
 from phantomdb.query.library._ext import text_search as tsvector
@@ -157,3 +158,16 @@ def key(vector: bytes) -> bytes:
             descending = [len(positions), *[(at & POSITION_MAX) << 2 | at >> WEIGHT_SHIFT for at in positions]]
             parts += [(0xFFFF - number).to_bytes(2) for number in descending]
     return b"".join([struct.pack(">II", size + 4 * len(found), len(found)), *parts])
+
+
+def statistics(rows: Iterable[tuple[bytes]], letters: str, check: Callable[[], None]) -> list[tuple[str, int, int]]:
+    """ts_stat() of rows that are one vector each. A lexeme without positions counts once, and has no weight."""
+    weights = {weight for weight, letter in enumerate(WEIGHTS) if letter in letters.upper()}
+    documents, entries = Counter[bytes](), Counter[bytes]()
+    for (vector,) in rows:
+        check()
+        for lexeme, positions in lexemes(vector).items():
+            if count := sum(at >> WEIGHT_SHIFT in weights for at in positions) if weights else len(positions) or 1:
+                documents[lexeme] += 1
+                entries[lexeme] += count
+    return [(lexeme.decode(), documents[lexeme], entries[lexeme]) for lexeme in sorted(documents, reverse=True)]

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from typing import Protocol, cast
 
 from phantomdb.frontends.sql.system.built_ins import oid_of_name_alone
 from phantomdb.frontends.sql.system.members import Member
@@ -12,7 +13,16 @@ from phantomdb.frontends.sql.system.pg.types import collation_of
 from phantomdb.frontends.sql.system.table import Row, VirtualContext, table
 from phantomdb.frontends.sql.system.types import type_row
 from phantomdb.query.catalog.types.ranges import type_of_range
+from phantomdb.query.support.library_contents import has_library, service
 from phantomdb.query.types import Type, UserRange
+
+
+class _RangeType(Protocol):
+    """What the library's data type of a range tells."""
+
+    element_type: Type
+    multirange_type: Type
+    is_discrete: bool
 
 
 def _is_range(_directory: Directory, member: Member) -> list[int]:
@@ -30,10 +40,10 @@ def _user_types(context: VirtualContext) -> list[Type]:
     rngsubdiff regproc=0""",
 )
 def _ranges(context: VirtualContext) -> Iterator[Row]:
-    from phantomdb.query.library.types.ranges.data_types import BUILT_IN, span_type
-
-    for type_ in (*BUILT_IN, *_user_types(context)):
-        data_type = span_type(type_)
+    if not has_library():
+        return
+    for type_ in (*cast("Sequence[Type]", service("built-in ranges")), *_user_types(context)):
+        data_type = cast("_RangeType", type_.data_type)
         subtype = type_row(data_type.element_type)
         yield {
             "rngtypid": type_row(type_).oid,

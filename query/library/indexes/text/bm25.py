@@ -17,7 +17,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, cast
 
 from phantomdb.query.catalog.objects import Index, Table
-from phantomdb.query.errors import InvalidParameterValue
+from phantomdb.query.errors import InvalidParameterValue, UndefinedObject
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.indexes.conditions import Condition
 from phantomdb.query.indexes.keys import OrderedKeys
@@ -84,7 +84,13 @@ class Bm25(LexemeMethod):
     def check_options(self, options: Mapping[str, str]) -> None:
         if "text_config" not in options:
             raise InvalidParameterValue("an index USING bm25 needs a language: add WITH (text_config = 'english')")
-        configuration(options["text_config"])
+        try:
+            configuration(name := options["text_config"])
+        except UndefinedObject:
+            raise UndefinedObject(
+                f'an index USING bm25 takes only a built-in text search configuration, such as "english"; "{name}" is '
+                "not one"
+            ) from None
         for name, largest in _LARGEST.items():
             try:
                 value = float(options.get(name, 0))

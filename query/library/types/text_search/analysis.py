@@ -12,7 +12,7 @@ from json import JSONDecoder
 from typing import Any
 
 from phantomdb.query import context
-from phantomdb.query.catalog.search_configurations import UNACCENT, bare_name
+from phantomdb.query.catalog.search_configurations import PARSER, PARSER_OID, UNACCENT, bare_name
 from phantomdb.query.errors import InvalidParameterValue, UndefinedObject
 from phantomdb.query.functions.properties import Operation, Source
 from phantomdb.query.functions.registry import FunctionKind, Overload, Volatility, register, resolve, scalar
@@ -20,7 +20,6 @@ from phantomdb.query.library._ext.text_search import lower
 from phantomdb.query.library._ext.text_search import tokens as split
 from phantomdb.query.library.text_search import query_syntax, tokens
 from phantomdb.query.library.text_search.configurations import Configuration, configuration, dictionary
-from phantomdb.query.library.text_search.oids import PARSER, PARSER_OID
 from phantomdb.query.library.text_search.ranks import matches
 from phantomdb.query.library.types.text_search.types import REGCONFIG, REGDICTIONARY, TSQUERY, TSVECTOR
 from phantomdb.query.values import BOOL, INT, JSON, JSON_TEXT, OID, TEXT, Type, array

@@ -6,10 +6,16 @@ import struct
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from phantomdb.query import context
-from phantomdb.query.catalog.search_configurations import BEFORE_MAPPINGS, UNACCENT, bare_name
+from phantomdb.query.catalog.search_configurations import (
+    BEFORE_MAPPINGS,
+    CONFIGURATION_OIDS,
+    DICTIONARY_OIDS,
+    UNACCENT,
+    UNACCENT_OID,
+    bare_name,
+)
 from phantomdb.query.errors import UndefinedObject
 from phantomdb.query.library.text_search import configurations, queries, query_syntax, vectors
-from phantomdb.query.library.text_search.oids import CONFIGURATION_OIDS, DICTIONARY_OIDS, UNACCENT_OID
 from phantomdb.query.types import Cast, Context, DataType, Kind, Type
 from phantomdb.query.types.registry import register
 from phantomdb.query.values import TEXT

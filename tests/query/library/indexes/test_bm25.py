@@ -193,6 +193,12 @@ def test_what_cannot_be_indexed(docs: phantomdb.Database, part: str, name: str) 
         docs.sql(f"CREATE INDEX ON doc USING bm25 ({part}) WITH (text_config = {name})")
 
 
+def test_a_users_own_configuration_is_refused_as_not_built_in(docs: phantomdb.Database) -> None:
+    docs.sql("CREATE TEXT SEARCH CONFIGURATION fr (COPY = french)")
+    with pytest.raises(UndefinedObject, match=r'takes only a built-in text search configuration.* "fr" is not one'):
+        docs.sql("CREATE INDEX ON doc USING bm25 (body) WITH (text_config = fr)")
+
+
 def test_a_serializable_ranking_has_read_the_whole_index(docs: phantomdb.Database) -> None:
     with docs.session() as session:
         session.sql("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT id FROM doc ORDER BY body <@> 'tea' LIMIT 1")
