@@ -16,6 +16,7 @@ locality.py     which parts of a plan need only the rows of one group at a time
 families.py     the rows that lie together by a foreign key
 aggregates.py   an aggregation as a partial and a final one
 portable.py     a part of a plan in the form that needs no session and no catalog
+past.py         fragments AS OF an earlier moment
 messages.py     requests and answers
 row_sets.py     the rows that travel
 asking.py       the statement's side

@@ -26,6 +26,7 @@ from phantomdb.cluster.fragments.messages import (
     Declined,
     Next,
     Opening,
+    Past,
     Request,
     Sample,
     Stage,
@@ -126,7 +127,7 @@ class FragmentRuns:
 
     def __init__(self, root: QueryEngine, catch_up: Callable[[], object] = lambda: None) -> None:
         self._root, self._catch_up, self._mutex = root, catch_up, threading.Lock()
-        self._groups: dict[int, GroupQueries] = {}
+        self._groups: dict[tuple[int, bool], GroupQueries] = {}  # by group, and Past.is_redefined
         self._runs: dict[tuple[Participant, bytes], _Run] = {}
         self._is_watching = False
         self._is_closed = threading.Event()
@@ -204,13 +205,16 @@ class FragmentRuns:
             run.fail(Declined())
 
     def _group(self, participant: Participant, request: Start) -> GroupQueries:
-        """Returns the group's executors. They last for one term, and until a table comes with another definition."""
+        """Returns the group's executors. They last for one term, and until a table comes with another definition.
+        Earlier definitions get a second set, so that a report of the past does not cost the present its copies."""
+        is_redefined = isinstance(request, Past) and request.is_redefined
+        key = participant.group, is_redefined
         with self._mutex:
             if self._is_closed.is_set():
                 raise Declined
-            group = known = self._groups.get(participant.group)
+            group = known = self._groups.get(key)
             if group is None or not group.takes(participant, request):
-                group = self._groups[participant.group] = GroupQueries(self._root, participant)
+                group = self._groups[key] = GroupQueries(self._root, participant, keeps_copies=not is_redefined)
                 group.takes(participant, request)
         if known is not None and known is not group:
             known.close()
@@ -228,7 +232,7 @@ class FragmentRuns:
         while not self._is_closed.wait(ABANDONED_S / 5):
             with self._mutex:
                 abandoned = [key for key, run in self._runs.items() if run.is_abandoned]
-                unused = [self._groups.pop(number) for number, group in list(self._groups.items()) if group.is_unused]
+                unused = [self._groups.pop(key) for key, group in list(self._groups.items()) if group.is_unused]
                 is_needed = self._is_watching = bool(self._runs or self._groups)
             for key in abandoned:
                 self._end(key)

@@ -7,14 +7,15 @@ from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import closing, suppress
 from functools import lru_cache, partial
 from itertools import chain
-from typing import TYPE_CHECKING, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar, cast
 
 from msgspec import DecodeError, msgpack
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from phantomdb.cluster.fragments.families import parents_in
 from phantomdb.cluster.fragments.locality import hash_slots_of, narrows_hashed_columns, reads_tables
-from phantomdb.cluster.fragments.messages import Answer, Declined, Next, Opening, Request, Session, Start, Stop
+from phantomdb.cluster.fragments.messages import Answer, Declined, Next, Opening, Past, Request, Session, Start, Stop
+from phantomdb.cluster.fragments.past import fitted_then, scans_of
 from phantomdb.cluster.fragments.planning import Cut, Fragment, cut
 from phantomdb.cluster.fragments.portable import query_of, table_for_groups
 from phantomdb.cluster.fragments.row_sets import RowCodec, RowSet
@@ -25,6 +26,7 @@ from phantomdb.core.storage.sharding.pushdown import ShardedRanges, Share, add_r
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, HASH_SLOT_COUNT, HashSlotsMoved, NotNow
 from phantomdb.query import context
 from phantomdb.query._ext.values import EvaluationContext
+from phantomdb.query.access.past import require_past_scan
 from phantomdb.query.catalog import codec
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.errors import MemoryBudgetExceeded, QueryError, StatementCancelled
@@ -35,6 +37,7 @@ from phantomdb.query.plans.facts import LOCKS, MODIFIES, WRITES, facts
 from phantomdb.query.plans.rewrite import outputs, transform, walk
 from phantomdb.query.support.bounded import Bounded
 from phantomdb.query.support.budgets import current_budget
+from phantomdb.query.tables.as_of import rows_as_of
 from phantomdb.query.tables.tenants.shared import SharedTenants
 
 if TYPE_CHECKING:
@@ -52,6 +55,7 @@ COST_FACTOR = 1.25  # fragments that cost more than so many times that plan have
 MOST_BYTES = 64 << 20  # of the rows of one fragment
 MOST_PASSED = 63  # runs that do without fragments after one that was declined, at most
 SIZES = 16  # plans of the rest that are kept, each for other numbers of gathered rows
+CATALOGS = 4  # of the past, for which a fragment is kept ready
 _NOT_ENCODED = (TypeError, ValueError, OverflowError)
 _decode_answer = msgpack.Decoder(Answer).decode
 
@@ -137,16 +141,16 @@ class DistributedQuery(Generic[P]):
         routing = core.engine.routing
         if routing is None or (core.write_count and routing.rules.written_by(core)):
             return None
-        ranges = [found for one in self.fragments if (found := one.ranges(core))]
-        if len(ranges) < len(self.fragments):
-            return None
-        if self._to_pass > 0:
-            self._to_pass -= 1
-            return None
         try:
+            readings = [found for one in self.fragments if (found := one.reading(rows, parameters))]
+            if len(readings) < len(self.fragments):
+                return None
+            if self._to_pass > 0:
+                self._to_pass -= 1
+                return None
             gathered = [
-                fragment.gather(rows, parameters, rows_of, its_ranges, is_exact=is_exact)
-                for fragment, its_ranges in zip(self.fragments, ranges, strict=True)
+                fragment.gather(rows, parameters, rows_of, ranges, is_exact=is_exact, past=past)
+                for fragment, ranges, past in readings
             ]
         except (StatementCancelled, MemoryBudgetExceeded, RetryableConflict):
             raise
@@ -174,6 +178,14 @@ class DistributedQuery(Generic[P]):
         return prepared
 
 
+class Reading(NamedTuple):
+    """What one run of a fragment reads. `past` holds the snapshot of an AS OF open, so that its versions stay."""
+
+    fragment: PreparedFragment
+    ranges: ShardedRanges
+    past: RowTransaction | None
+
+
 class PreparedFragment:
     """A fragment that is ready to be sent. `node` is its plan in terms of the statement, and `ids` are those of the
     tables and indexes that it may read. `row_count` stands in for the planner's estimate of a table."""
@@ -185,8 +197,10 @@ class PreparedFragment:
         engine: QueryEngine,
         row_count: Callable[[Table], float] | None = None,
     ) -> None:
-        self._engine = engine
+        self._fragment, self._catalog, self._engine = fragment, catalog, engine
         self._row_count = row_count or (lambda table: engine.statistics.of(table).row_count)
+        self._is_redefined = False
+        self._earlier: Bounded[int, PreparedFragment] = Bounded(CATALOGS)  # by the version of the catalog
         self.node, self._choices, self._inputs = fragment.node, fragment.choices, fragment.inputs
         self._types = [column.type for column in fragment.query.columns]
         numbers = sorted({part.table for part in walk(fragment.query.plan) if isinstance(part, plan.Scan)})
@@ -224,6 +238,33 @@ class PreparedFragment:
         """Returns the plan that a group with all rows would choose, or None if it would use the vector executor."""
         query = query_of(self.node, tuple(dict.fromkeys(outputs(self.node))))
         return prepare(query, catalog, self._engine, counts_trips=False)
+
+    def reading(self, rows: RowTransaction, parameters: Sequence[object]) -> Reading | None:
+        """Returns None if the groups cannot serve this run. Raises what a scan AS OF the fragment's moment would."""
+        fragment, past = self, None
+        if (moment := self._fragment.moment) is not None:
+            value = compile_expression(moment, {}, EvaluationContext(parameters))(())
+            past = rows_as_of(self._engine.tables, value, rows.now)
+            if (earlier := self._for_catalog(past.catalog)) is None:
+                return None
+            for scan in scans_of(self._fragment.query.plan):
+                require_past_scan(context.current().role, past.catalog, rows.catalog, scan)
+            fragment = earlier
+        ranges = fragment.ranges((past or rows).transaction.core)
+        return None if ranges is None else Reading(fragment, ranges, past)
+
+    def _for_catalog(self, earlier: Catalog) -> PreparedFragment | None:
+        """Returns the fragment with the definitions of an earlier catalog, or None if it does not fit them."""
+        if all(earlier.get(table.id) == table for table in self._tables):
+            return self
+        if not all(fitted_then(scan, earlier, self._catalog) for scan in scans_of(self._fragment.query.plan)):
+            return None
+        if (found := self._earlier.get(earlier.version)) is None:
+            today, row_count = self._catalog, self._row_count  # the statistics are kept for one definition of a table
+            found = PreparedFragment(self._fragment, earlier, self._engine, lambda one: row_count(today.table(one.id)))
+            found._is_redefined = found._definition != self._definition
+            self._earlier.put(earlier.version, found)
+        return found
 
     def starts(
         self,
@@ -273,9 +314,14 @@ class PreparedFragment:
         ranges: ShardedRanges,
         *,
         is_exact: bool,
+        past: RowTransaction | None = None,
     ) -> RowSet:
-        """Returns the rows of all groups, and adds what these have read to the transaction's reads."""
+        """Returns the rows of all groups, and adds what these have read to the transaction's reads. Reads of the `past`
+        do not count, since no commit can change them."""
         starts = self.starts(rows, parameters, rows_of, ranges, is_exact=is_exact)
+        if past is not None:
+            in_past = partial(Past, then=past.now, is_redefined=self._is_redefined)
+            starts = {share: in_past(*astuple(replace(start, tracks_reads=False))) for share, start in starts.items()}
         answers: dict[Share, list[Answer]] = {share: [] for share in starts}
         bytes_left = min(MOST_BYTES, self._engine.workspace.memory_bytes)
         with closing(pieces_of(ranges, starts)) as pieces:
@@ -286,9 +332,10 @@ class PreparedFragment:
         gathered = RowSet(self._types)
         for answer in chain.from_iterable(answers.values()):
             gathered.add(answer.rows or (), is_arrow=answer.is_arrow)
-        rows.space.cover(b"", b"")  # it has read, even at a level that does not track what
-        for reads in {its[-1].reads for its in answers.values()}:
-            add_reads(rows.transaction.core, reads)
+        if past is None:
+            rows.space.cover(b"", b"")  # it has read, even at a level that does not track what
+            for reads in {its[-1].reads for its in answers.values()}:
+                add_reads(rows.transaction.core, reads)
         return gathered
 
     def ranges(self, core: TransactionCore) -> ShardedRanges | None:
@@ -346,7 +393,7 @@ def pieces_of(ranges: ShardedRanges, starts: Mapping[Share, Opening]) -> Generat
                     del requests[share]
                 if answer.rows is not None:
                     yield share, answer
-    except (Declined, QueryError, RetryableConflict, StatementCancelled, GeneratorExit):
+    except (Declined, InvalidArgument, QueryError, RetryableConflict, StatementCancelled, GeneratorExit):
         with suppress(PhantomError, NotNow):  # a run that nobody asks about ends by itself, only later
             if requests:
                 ranges.ask(Read.FRAGMENT, [(share, msgpack.encode(Stop(one.run))) for share, one in requests.items()])

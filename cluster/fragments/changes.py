@@ -115,7 +115,7 @@ def _requests(
     catalog = rows.catalog
     if not isinstance(statement, plan.Update | plan.Delete) or statement.returning is not None:
         return None
-    if (sent := portable(plan.Modify(statement), rows.is_sharded, lambda _table: None)) is None:
+    if (sent := portable(plan.Modify(statement), rows.is_sharded, lambda _table: None)) is None or sent.moment:
         return None
     assert isinstance(sent.node, plan.Modify)
     program = compile_change(sent.node.change, engine.tables, catalog, reads_records=True)

@@ -19,7 +19,7 @@ from msgspec import msgpack
 from msgspec.structs import replace
 
 from phantomdb.cluster.fragments.locality import names_tenant
-from phantomdb.cluster.fragments.messages import WRITES_BYTES, Answer, Declined, Start
+from phantomdb.cluster.fragments.messages import WRITES_BYTES, Answer, Declined, Past, Start
 from phantomdb.cluster.fragments.row_sets import RowCodec, RowSet
 from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
 from phantomdb.core._ext.storage.sharding import decode, encode_range, reads_of
@@ -99,13 +99,14 @@ class GroupQueries(QueryEngine):
 
     is_of_group = True
 
-    def __init__(self, root: QueryEngine, participant: Participant) -> None:
+    def __init__(self, root: QueryEngine, participant: Participant, *, keeps_copies: bool) -> None:
         super().__init__(participant.store, root.shortcuts)
         self._root, self._participant, self._is_closed = root, participant, False
         self._definitions: Bounded[bytes, _Definition] = Bounded(DEFINITIONS)
         self._prepared, self._changes = PreparedQueries(self), _GroupChanges(participant)
         self.tables.catalogs = self._catalogs = _SentCatalog(self.store)
         vars(self).update(statistics=StatisticsCache(self.tables), copies=ColumnCopies(self, self._changes))
+        self.copies.is_allowed &= keeps_copies
 
     @property
     def vector(self) -> VectorExecutor:
@@ -170,9 +171,8 @@ class GroupQueries(QueryEngine):
             for table, row_count in zip(definition.tables, request.row_counts, strict=True):
                 self.statistics.assume(catalog.table(table.id), row_count)
                 self._changes.note_snapshot(table.id, core.snapshot_timestamp)
-            rows = RowTransaction(
-                Reader(core), catalog, self.tables.layouts, self.tables.sequences, lambda: session.now
-            )
+            then = request.then if isinstance(request, Past) else session.now
+            rows = RowTransaction(Reader(core), catalog, self.tables.layouts, self.tables.sequences, lambda: then)
             statement = context.StatementContext(
                 session.now,
                 timezone=session.timezone,

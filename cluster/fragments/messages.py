@@ -1,6 +1,7 @@
 """The requests about one group's run of a fragment, and their answers, as MessagePack.
 
     Start  ->  Answer with the first piece of rows, or none yet
+    Past   ->  the same for a fragment AS OF an earlier moment
     Build  ->  the same for a round of an index's build, which has one piece
     Change ->  the same for an UPDATE or DELETE: its first piece is a Changed, and its last follows Stage
     Stage  ->  an Answer without rows
@@ -39,6 +40,14 @@ class Start(Struct, frozen=True, array_like=True, tag=0):
     is_exact: bool  # it needs the row executor's digits
     lease_s: float  # it is the query of a slow reader, and is kept so long between two requests; 0: it is gathered
     budget_bytes: int = 0  # the memory that is left to its request; 0: that has no budget
+
+
+class Past(Start, frozen=True, array_like=True, tag=7, kw_only=True):
+    """A Start whose snapshot is the timestamp of an AS OF. It has a tag of its own because a leader of 0.4.0 would pass
+    over further fields, and must refuse it instead."""
+
+    then: datetime  # decides which rows had expired
+    is_redefined: bool  # its tables have other definitions today
 
 
 class Next(Struct, frozen=True, array_like=True, tag=1):
@@ -103,7 +112,7 @@ class Stage(Struct, frozen=True, array_like=True, tag=6):
     name: bytes  # of the statement's transaction
 
 
-Opening = Start | Build | Change
+Opening = Start | Past | Build | Change
 Request = Opening | Stage | Next | Stop
 
 

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from phantomdb.cluster.fragments.aggregates import split
 from phantomdb.cluster.fragments.locality import Choices, choices_of, only_group, placement_of, reads_tables
+from phantomdb.cluster.fragments.past import fits_today, without_moments
 from phantomdb.cluster.fragments.portable import Inputs, Portable, given_rows, portable, query_of
 from phantomdb.cluster.planning.equalities import equal_pairs, unconverted
 from phantomdb.cluster.planning.trips import is_for_one_group
@@ -40,12 +41,13 @@ ASSUMED_ROWS = 1000  # of a fragment that the row executor cannot estimate
 
 class Fragment(Struct, frozen=True):
     """`node` is in terms of the statement, and `query` is its portable form with the parameters `inputs`. `choices`
-    are the values of the hashed columns in the rows that it reads; None: any."""
+    are the values of the hashed columns in the rows that it reads; None: any. For `moment` see Portable."""
 
     node: plan.Node
     query: plan.Query
     inputs: Inputs
     choices: list[Choices] | None
+    moment: plan.Expression | None
 
 
 class Cut(Struct, frozen=True):
@@ -92,9 +94,11 @@ def cut(
 
 def undivided(query: plan.Query, catalog: Catalog, engine: QueryEngine) -> Fragment | None:
     """Returns the whole query as one fragment, or None unless its rows are those that each group gives by itself. No
-    estimate decides that, so all nodes agree."""
+    estimate decides that, so all nodes agree. The past is left out: whether the groups can read it shows only in a run,
+    and the readers of parts cannot fall back."""
     cutter = _Cutter(catalog, engine, 0, 0, frozenset(), is_large=True)
-    return cutter.fragment(query) if cutter.is_divided(query.plan) else None
+    fragment = cutter.fragment(query) if cutter.is_divided(query.plan) else None
+    return fragment if fragment is not None and fragment.moment is None else None
 
 
 class _Cutter:
@@ -127,7 +131,8 @@ class _Cutter:
         return max(1, round(rows)) if rows < self._sent_rows else None
 
     def _portable(self, node: plan.Node) -> Portable | None:
-        return portable(node, self.is_sharded, self._rows_if_small)
+        sent = portable(node, self.is_sharded, self._rows_if_small)
+        return None if sent is None or (sent.moment is not None and not fits_today(node, self._catalog)) else sent
 
     def is_divided(self, node: plan.Node, *expressions: plan.Expression) -> bool:
         """Whether each group can compute its share of the node's rows, and these expressions for them."""
@@ -137,6 +142,8 @@ class _Cutter:
             return False
         if placement_of(sent.node, self._catalog, frozenset()) is not None:
             return True
+        if sent.moment is not None:  # the shared tenants are known only for the transaction's snapshot
+            return False
         is_divided = bool(self._parents) and placement_of(sent.node, self._catalog, self._parents) is not None
         self.needs_parents |= is_divided
         return is_divided
@@ -198,6 +205,8 @@ class _Cutter:
         return narrow if row_plan is not None and row_plan.estimated_rows < SENT_ROWS else side
 
     def _estimate(self, node: plan.Node) -> executor.RowPlan | None:
+        if fits_today(node, self._catalog):  # a forced plan cannot read the past, which costs about the same
+            node = without_moments(node)
         query = query_of(node, tuple(dict.fromkeys(outputs(node))))
         return executor.prepare(query, self._catalog, self._engine, is_forced=True)
 
@@ -286,7 +295,8 @@ def fragment_of(query: plan.Query, sent: Portable, catalog: Catalog) -> Fragment
         replace(query, plan=sent.node), lambda type_, _: plan.Column(type_, next(numbers)), lambda: next(numbers)
     )
     only = only_group(sent.node, catalog)
-    return Fragment(query.plan, own, sent.inputs, choices_of(sent.node, catalog) if only is None else [only])
+    choices = choices_of(sent.node, catalog) if only is None else [only]
+    return Fragment(query.plan, own, sent.inputs, choices, sent.moment)
 
 
 def _size_of_items(node: plan.Node) -> int:

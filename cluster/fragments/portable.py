@@ -13,6 +13,7 @@ from collections.abc import Callable
 from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.cluster.fragments.past import is_known_before
 from phantomdb.cluster.planning.trips import is_for_one_group
 from phantomdb.query.catalog.objects import ShardPrefix, Table
 from phantomdb.query.functions.properties import Operation, Source
@@ -38,10 +39,12 @@ Inputs = list[plan.Expression | plan.Query]
 
 
 class Portable(Struct, frozen=True):
-    """`inputs`: what each parameter of `node` is in terms of the statement."""
+    """`inputs`: what each parameter of `node` is in terms of the statement. `moment`: the AS OF that all
+    its scans had (past.py)."""
 
     node: plan.Node
     inputs: Inputs
+    moment: plan.Expression | None = None
 
 
 def portable(
@@ -49,6 +52,7 @@ def portable(
 ) -> Portable | None:
     """Returns the node in its portable form, or None if it has none. The functions take the id of a table."""
     inputs: Inputs = []
+    moments: list[plan.Expression | None] = []
 
     def changed(part: object) -> object:
         if isinstance(part, plan.Expression) and _is_computed_before(part):
@@ -61,6 +65,9 @@ def portable(
             inputs.append(query_of(filtered(scan, own), outputs(scan)))
             given = given_rows("Rows Sent Along", outputs(scan), len(inputs) - 1, count)
             return filtered(given, [with_inputs(one) for one in conditions if one not in own])
+        if isinstance(part, plan.Scan):
+            moments.append(part.as_of)
+            return replace(part, as_of=None)
         return with_parts(part, changed)
 
     def with_inputs(condition: plan.Expression) -> plan.Expression:
@@ -82,7 +89,10 @@ def portable(
         for part in parts
     ):
         return None
-    return Portable(sent, inputs)
+    moment = next(iter(moments), None)
+    if any(other != moment for other in moments) or (moment is not None and not is_known_before(moment)):
+        return None
+    return Portable(sent, inputs, moment)
 
 
 def needs_no_session(expression: plan.Expression) -> bool:
@@ -113,8 +123,6 @@ def _is_portable(part: plan.Part) -> bool:
     if isinstance(part, plan.Cast):  # the others may need the catalog, as those of regclass do
         source, target = part.argument.type.innermost, part.type.innermost
         return (source.is_primitive and target.is_primitive) or is_immutable_cast(source, target)
-    if isinstance(part, plan.Scan):
-        return part.as_of is None
     return isinstance(part, plan.GivenRows) or not isinstance(part, plan.VirtualTable | plan.RowsByKey | plan.ViewScan)
 
 

@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Any, cast
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core.storage.transactions import Reader
 from phantomdb.query import context
 from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.arrow.columns import has_any_length
@@ -200,17 +199,9 @@ class TransactionSource:
         return scanned_table([item.column.type for item in node.columns], rows)
 
     def _past(self, as_of: plan.Expression) -> RowTransaction:
-        """Returns the rows as of an earlier timestamp, through a read-only transaction that ends with its last
-        reader."""
-        from phantomdb.core.storage.timestamps import moment_of as datetime_of
-        from phantomdb.query.tables.as_of import begin_at, past_timestamp
+        from phantomdb.query.tables.as_of import rows_as_of
 
-        timestamp = past_timestamp(self._value(as_of), self.rows.now, self.engine.store)
-        reader = Reader(begin_at(self.engine.store, timestamp))
-        then = min(datetime_of(timestamp), self.rows.now)  # decides which rows had expired
-        return RowTransaction(
-            reader, self.engine.tables.catalogs.as_of(timestamp), self.rows.layouts, self.rows.sequences, lambda: then
-        )
+        return rows_as_of(self.engine.tables, self._value(as_of), self.rows.now)
 
     def _value(self, expression: plan.Expression) -> Any:
         """Evaluates an expression that depends on no row."""

@@ -6,18 +6,32 @@ import datetime
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.transactions import TransactionCore
-from phantomdb.core.storage.timestamps import timestamp_of
+from phantomdb.core.storage.timestamps import moment_of, timestamp_of
+from phantomdb.core.storage.transactions import Reader
 from phantomdb.query.errors import InvalidParameterValue, QueryError
+from phantomdb.query.plans import plan
+from phantomdb.query.tables.rows import RowTransaction
 from phantomdb.query.values import INTERVAL, TEXT, TIMESTAMPTZ, Interval, casts
 from phantomdb.query.values.numbers import capped_int
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import Store
+    from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.tables.rows import TableStore
 
 
 def begin_at(store: Store, timestamp: int) -> TransactionCore:
     """A transaction for reading, which ends with its last reference."""
     return TransactionCore(store.engine, False, timestamp, 1 << 20)
+
+
+def rows_as_of(tables: TableStore, value: object, now: datetime.datetime) -> RowTransaction:
+    """Returns the rows and the catalog as of a value of AS OF, through a read-only transaction that ends with its last
+    reader. `now` is the time of the statement."""
+    timestamp = past_timestamp(value, now, tables.store)
+    reader = Reader(begin_at(tables.store, timestamp))
+    then = min(moment_of(timestamp), now)  # decides which rows had expired
+    return RowTransaction(reader, tables.catalogs.as_of(timestamp), tables.layouts, tables.sequences, lambda: then)
 
 
 def past_timestamp(value: object, now: datetime.datetime, store: Store) -> int:
@@ -50,3 +64,14 @@ def timestamp_from(value: object, now: datetime.datetime) -> int:
     if isinstance(value, (int, datetime.datetime)) and not isinstance(value, bool):
         return timestamp_of(value)
     raise InvalidParameterValue("AS OF SYSTEM TIME takes a timestamp, a moment, or a time ago such as '-10s'")
+
+
+def has_columns(table: Table, node: plan.Scan) -> bool:
+    """Whether the table has the columns to which the scan was bound, with their types."""
+    types = {column.id: column.type for column in table.columns}
+    return all(
+        item.source.stored in types
+        if isinstance(item.source, plan.FieldSource)
+        else item.source in (plan.ROW_KEY, plan.ROW_RANK) or types.get(item.source) == item.column.type
+        for item in node.columns
+    )

@@ -17,7 +17,7 @@ from phantomdb.query.catalog.objects import Table
 from phantomdb.query.executors.rows.parts import Assembly, NotForRows, PhysicalNode, Preparer, RankedBy
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import ROUTINE, SUBQUERY, facts
-from phantomdb.query.tables.as_of import begin_at, past_timestamp
+from phantomdb.query.tables.as_of import begin_at, has_columns, past_timestamp
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions import TransactionCore
@@ -32,7 +32,7 @@ def scan(
     """Plans a scan with AS OF. `present` plans the same scan without that clause. May raise NotForRows."""
     table, as_of, engine = preparer.catalog.get(node.table), node.as_of, preparer.engine
     assert as_of is not None
-    if not preparer.may_give_up or not isinstance(table, Table) or not _has_columns(table, node):
+    if not preparer.may_give_up or not isinstance(table, Table) or not has_columns(table, node):
         raise NotForRows
     is_computed_from_rows = facts(as_of).columns or facts(as_of).traits & SUBQUERY
     if is_computed_from_rows or engine.tables.layouts.of(table).expiry is not None:
@@ -87,15 +87,4 @@ def _ranks_alike(then: Table, now: Table, node: plan.Scan, ranking: RankedBy) ->
         stored(then) == stored(now)
         and all(index in then.indexes for index, _ in ranking.orders)
         and all(index.ttl_s is None for index in then.indexes)
-    )
-
-
-def _has_columns(table: Table, node: plan.Scan) -> bool:
-    """Whether the table still has the columns to which the scan was bound, with their types."""
-    types = {column.id: column.type for column in table.columns}
-    return all(
-        item.source.stored in types
-        if isinstance(item.source, plan.FieldSource)
-        else item.source in (plan.ROW_KEY, plan.ROW_RANK) or types.get(item.source) == item.column.type
-        for item in node.columns
     )

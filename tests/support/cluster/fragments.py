@@ -86,10 +86,10 @@ def _hashable(row: tuple[Any, ...]) -> tuple[Any, ...]:
 
 
 @contextmanager
-def twins_of(*definitions: str) -> Iterator[Twins]:
+def twins_of(*definitions: str, **options: Any) -> Iterator[Twins]:
     with (
-        phantomdb.open("/a", file_system=MemoryFileSystem()) as sharded,
-        phantomdb.open("/b", file_system=MemoryFileSystem()) as whole,
+        phantomdb.open("/a", file_system=MemoryFileSystem(), **options) as sharded,
+        phantomdb.open("/b", file_system=MemoryFileSystem(), **options) as whole,
     ):
         groups = LocalGroups(sharded.store, 4)
         try:
