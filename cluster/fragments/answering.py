@@ -205,8 +205,9 @@ class FragmentRuns:
             run.fail(Declined())
 
     def _group(self, participant: Participant, request: Start) -> GroupQueries:
-        """Returns the group's executors. They last for one term, and until a table comes with another definition.
-        Earlier definitions get a second set, so that a report of the past does not cost the present its copies."""
+        """Returns the group's executors. They last for one term, until a split, and until a table comes with another
+        definition. Earlier definitions get a second set, so that a report of the past does not cost the present its
+        copies."""
         is_redefined = isinstance(request, Past) and request.is_redefined
         key = participant.group, is_redefined
         with self._mutex:

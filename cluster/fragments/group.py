@@ -95,12 +95,18 @@ class _Definition:
 
 
 class GroupQueries(QueryEngine):
-    """Runs fragments for one participant. Each table has one definition here, the first that has come."""
+    """Runs fragments for one participant. Each table has one definition here, the first that has come.
+
+    It serves one set of hash slots: a split drops rows without a change in the feed, so the copies would keep them.
+    Raises Declined during a split."""
 
     is_of_group = True
 
     def __init__(self, root: QueryEngine, participant: Participant, *, keeps_copies: bool) -> None:
+        if (hash_slots := participant.settled_hash_slots()) is None:
+            raise Declined
         super().__init__(participant.store, root.shortcuts)
+        self._hash_slots = hash_slots
         self._root, self._participant, self._is_closed = root, participant, False
         self._definitions: Bounded[bytes, _Definition] = Bounded(DEFINITIONS)
         self._prepared, self._changes = PreparedQueries(self), _GroupChanges(participant)
@@ -120,7 +126,11 @@ class GroupQueries(QueryEngine):
 
     @property
     def is_unused(self) -> bool:
-        return not self._participant.is_current or self._changes.is_unused()
+        return not self._participant.is_current or self._has_split or self._changes.is_unused()
+
+    @property
+    def _has_split(self) -> bool:
+        return self._participant.hash_slots != self._hash_slots
 
     def close(self) -> None:
         """Discards the copies. Fragments that are running may fail."""
@@ -132,7 +142,9 @@ class GroupQueries(QueryEngine):
 
     def takes(self, participant: Participant, request: Start) -> bool:
         """Learns the request's tables, and returns whether it can run the request. For one thread at a time."""
-        return participant is self._participant and self._catalogs.learn(self._definition(request.definition).tables)
+        if participant is not self._participant or self._has_split:
+            return False
+        return self._catalogs.learn(self._definition(request.definition).tables)
 
     def run(self, snapshot: int, request: Start, cancellation: Cancellation, give: Callable[[Answer], None]) -> None:
         """Calls `give` with each piece of the fragment's result, as it is computed."""

@@ -233,12 +233,8 @@ class Participant:
             raise WouldBlock
         if len(parts) != 2:
             raise InvalidArgument("malformed request for a search or a fragment")
-        if hash_slots != self.hash_slots or hash_slots.bit_count() != self.hash_slot_count:
+        if hash_slots != self.settled_hash_slots():
             return b""
-        if self._split is not None:
-            with self.store.mutex:  # under which the LSM tree and the readers' view change together
-                if splits.has_upper_hash_slots(self.store.tree, self.group, self._split):
-                    return b""
         self._leading.close_past(parts[0], snapshot)
         if kind == Read.FRAGMENT:
             return b"" if self._fragments is None else self._fragments(self, snapshot, parts[1])
@@ -287,6 +283,16 @@ class Participant:
     @property
     def is_handing_over(self) -> bool:
         return self._split is not None and self._split.is_handing_over
+
+    def settled_hash_slots(self) -> int | None:
+        """Returns the group's hash slots, or None while its store has rows of others too. It may block."""
+        if (hash_slots := self.hash_slots).bit_count() != self.hash_slot_count:
+            return None
+        if self._split is not None:
+            with self.store.mutex:  # under which the LSM tree and the readers' view change together
+                if splits.has_upper_hash_slots(self.store.tree, self.group, self._split):
+                    return None
+        return hash_slots
 
     def split(self, may_block: bool = False) -> int:
         """Gives up the upper half of the hash slots. Raises MustWait while a transaction is prepared or has intents.

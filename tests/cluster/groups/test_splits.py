@@ -109,6 +109,33 @@ def test_rows_scans_transactions_feeds_and_the_past_outlive_two_splits(
         copy.verify()
 
 
+@pytest.mark.slow
+@pytest.mark.heavy
+def test_reports_of_the_present_and_the_past_count_each_row_once_after_a_split_or_a_new_leader(three: Cluster) -> None:
+    three.sharded_accounts()
+    with three.connect(1) as db:
+        db.sql("CREATE TABLE event (id int PRIMARY KEY, n int) PARTITION BY HASH (id)")
+        db.sql("INSERT INTO event SELECT generate_series(1, 40000), 1")  # enough for column copies
+        report = "SELECT count(*), sum(n) FROM event"
+        past = f"{report} AS OF SYSTEM TIME {db.timestamp}"
+        db.sql("UPDATE event SET n = 2 WHERE id <= 100; DELETE FROM event WHERE id > 39900")
+
+        def runs_in_groups() -> bool:
+            declined = db.stats()["slow_paths"]["fragment_declined"]
+            for _ in range(3):
+                assert db.sql(report).fetchone() == (39_900, 40_000)
+                assert db.sql(past).fetchone() == (40_000, 40_000)
+                assert db.sql(f"{past} WHERE n = 1").fetchone() == (40_000, 40_000)
+            return db.stats()["slow_paths"]["fragment_declined"] == declined
+
+        assert "Gather" in str(db.sql(f"EXPLAIN {past}").fetchall())
+        eventually(runs_in_groups)
+        split(three, 8, 4)
+        eventually(runs_in_groups)
+        three.lead_all_groups(2)
+        eventually(runs_in_groups)
+
+
 @pytest.mark.long
 def test_a_call_that_is_sent_again_after_a_split_takes_effect_once(three: Cluster) -> None:
     three.sharded_accounts()
