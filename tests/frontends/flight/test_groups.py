@@ -71,6 +71,8 @@ def test_other_queries_have_one_partition_and_errors_say_what_to_do(
     client = server.client(Flight, "reader")
     for text in ("SELECT * FROM sale WHERE id = 1", "SELECT count(*) FROM sale", "SELECT id FROM sale ORDER BY n"):
         assert len(client.tickets(text)) == 1
+    (ticket,) = client.tickets(f"SELECT id FROM sale AS OF SYSTEM TIME {server.db.timestamp} WHERE id % 4000 = 0")
+    assert sorted(client.rows(ticket)) == [(4000,), (8000,)]
     tickets = client.tickets("SELECT 1 / (id - 5) FROM sale")
     assert code_of(lambda: client.rows(*tickets)) == "division_by_zero"
     monkeypatch.setattr(answering, "MOST_RUNS", 0)
