@@ -415,7 +415,12 @@ class StoreFiles:
                 newest = self.engine.visible_timestamp
                 edit = Edit(first_log_segment=oldest, last_ts=newest)
                 if self.replica is not None:
-                    edit = replace(edit, log_start=self.log_after(self.replica.last_before(oldest)))
+                    index = self.replica.last_before(oldest)
+                    # All that precedes a log counts as committed. Memtables hold back the writes that are not yet, but
+                    # nothing holds back a mark.
+                    if index > max(newest, self.replica.start) and not self.is_resting:
+                        return
+                    edit = replace(edit, log_start=self.log_after(index))
                 self.manifest.append(edit)
                 if self.replica is not None and edit.log_start is not None:
                     self.replica.forget(edit.log_start.index)

@@ -157,3 +157,20 @@ def test_a_checkpoint_that_the_log_has_left_behind_is_made_anew() -> None:
     second = fetch(departures, arrival)
     assert second is not None and second.section.last >= leader.log.start
     leader.close()
+
+
+def test_a_log_keeps_a_mark_that_no_majority_has() -> None:
+    """Else its followers would need a checkpoint, which needs a majority; and a restart would take it for committed."""
+    leader = Node(log_kept_bytes=0)
+    leader.lead(4)
+    leader.write((b"a", b"1"))
+    leader.commit()
+    mark = leader.lead(5)
+    leader.db.store.control.begin_log_segment(64 << 10)
+    leader.db.flush()
+    assert leader.log.start < mark
+    leader.write((b"a", b"2"))
+    leader.commit()
+    leader.db.flush()
+    assert leader.log.start == mark
+    leader.close()
