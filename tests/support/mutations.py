@@ -13,6 +13,7 @@ class Mutation(NamedTuple):
 
 
 _CUT = "tests/server/test_cut_connections.py::test_a_write_happens_once_or_its_error_says_unknown"
+_ELECTIONS = "tests/cluster/locks/test_simulated_elections.py"
 _SWEEP = "tests/core/crash/test_crash_sweep.py::test_sampled_crashes_lose_nothing"
 
 MUTATIONS = {
@@ -80,6 +81,31 @@ MUTATIONS = {
         "if must_have_lasted and not have_lasted:",
         "if False:",
         "tests/cluster/locks/test_across_nodes.py::test_a_transaction_fails_if_a_new_leader_has_forgotten_its_lock",
+    ),
+    # the lock service, checkpoints and log truncation
+    "a new leader grants advisory locks before the nodes have claimed theirs": Mutation(
+        "cluster/locks/sessions.py",
+        "node.log.expects_claims = True",
+        "pass",
+        f"{_ELECTIONS}::test_a_lock_outlasts_an_election_that_its_node_has_missed",
+    ),
+    "a claim counts after its token has ended": Mutation(
+        "cluster/locks/sessions.py",
+        "self.claims.tokens.get(self.node) == claim.token",
+        "True",
+        f"{_ELECTIONS}::test_a_node_that_returns_too_late_has_lost_its_lock",
+    ),
+    "a checkpoint names entries that its tables lack": Mutation(
+        "core/storage/replication.py",
+        "index = tree.newest_in_tables",
+        "index = store.replica.last",
+        "tests/cluster/transactions/test_simulation.py::test_checkpoints_give_lagging_nodes_what_was_committed[20]",
+    ),
+    "a log is truncated past a mark that no majority has": Mutation(
+        "core/storage/store_files.py",
+        "if index > max(newest, self.replica.start) and not self.is_resting:",
+        "if False:",
+        "tests/cluster/store/test_replacement.py::test_a_log_keeps_a_mark_that_no_majority_has",
     ),
     # formats and pages
     "a record's size is left out of the manifest's checksum": Mutation(

@@ -27,7 +27,7 @@ from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import Step
 from phantomdb.core.storage.transactions import Isolation
 from tests.simulator.invariants import Violation
-from tests.simulator.transactions import simulation
+from tests.simulator.transactions import replicas
 from tests.simulator.transactions.history import Key
 from tests.simulator.transactions.sessions import Session
 from tests.support.cluster.mutants import Mutant
@@ -261,8 +261,11 @@ def test_timestamps_grow_when_the_root_fails_over_to_a_slow_clock() -> None:
             node.clock_error_s = -3600
         renew_bound(scene)
         before = scene.change([], [B1])
-        scene.machines[1].crash()
-        scene.until(lambda: scene.leader_of(ROOT))
+        for node in scene.running:  # so that no node remembers that commit's grant, which would hide a mistake
+            node.crash()
+        for node in scene.running[1:]:
+            node.start()
+        scene.until(lambda: scene.leader_of(ROOT) and scene.participant(B))
         assert scene.look(B1, node=scene.leader_of(ROOT).number) == [before.number]
         assert scene.change([], [R1]).told_ts > before.told_ts
 
@@ -738,7 +741,7 @@ def test_a_snapshot_fails_if_the_horizon_ignores_it() -> None:
 
 
 def test_a_replica_that_differs_from_its_log_is_found() -> None:
-    rows = mock.patch.object(simulation, "decode", return_value=[(B1.stored, b"7", None)])
+    rows = mock.patch.object(replicas, "_writer_in", return_value=7)
     with pytest.raises(Violation, match=r"^replicas:"), rows, script():
         pass
 

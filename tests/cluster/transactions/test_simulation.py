@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable
 
 import pytest
 
@@ -40,8 +41,39 @@ def test_constraints_hold_across_groups(runs: int) -> None:
     assert min(commits) > 20 and sum(commits) > 40 * runs  # or the runs would show little
 
 
-def test_a_seed_gives_the_same_run_each_time() -> None:
-    assert TransactionSimulation(2).run(2.0) == TransactionSimulation(2).run(2.0)
+def with_lagging_nodes(seed: int) -> TransactionSimulation:
+    simulation = TransactionSimulation(seed)
+    faults, simulation.log_kept_bytes = simulation.faults, 0
+    faults.kinds, faults.pause_s = [faults.leave_behind, faults.leave_behind, faults.crash, faults.compact], 0.7
+    return simulation
+
+
+def with_elections(seed: int) -> TransactionSimulation:
+    simulation = TransactionSimulation(seed)
+    simulation.add_lock_clients()
+    faults = simulation.faults
+    faults.kinds, faults.pause_s = [faults.depose, faults.depose, faults.partition], 1.5
+    return simulation
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("runs", [4, pytest.param(20, marks=pytest.mark.long)])
+def test_checkpoints_give_lagging_nodes_what_was_committed(runs: int) -> None:
+    assert sum(with_lagging_nodes(seed).run().checkpoints for seed in range(runs)) >= runs
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("runs", [4, pytest.param(20, marks=pytest.mark.long)])
+def test_a_lock_has_one_holder_across_elections(runs: int) -> None:
+    reports = [with_elections(seed).run(8.0) for seed in range(runs)]
+    assert sum(report.locks for report in reports) > 8 * runs
+    assert sum(report.kept_locks for report in reports) > runs // 5
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("simulation", [with_lagging_nodes, with_elections])
+def test_a_seed_gives_the_same_run_each_time(simulation: Callable[[int], TransactionSimulation]) -> None:
+    assert simulation(2).run(3.0) == simulation(2).run(3.0)
 
 
 @pytest.mark.long

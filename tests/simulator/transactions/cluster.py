@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Callable, Mapping
+from contextlib import ExitStack
 from itertools import pairwise
 
 from msgspec.structs import replace
@@ -17,16 +18,18 @@ from phantomdb.cluster.groups.map import Group, GroupMap
 from phantomdb.cluster.groups.placement import first_map
 from phantomdb.cluster.identity import Identity, Location, packed
 from phantomdb.cluster.raft_state import Settings
-from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.replica import ROOT, LocalReplica
 from phantomdb.cluster.runtime.messaging import CONSENSUS, GROUPS, REPORTS
 from phantomdb.cluster.runtime.routes import DETOUR_S
 from phantomdb.cluster.tasks import Coro
 from phantomdb.cluster.transactions.requests import report
 from phantomdb.core.errors import NotLeader, PhantomError
+from phantomdb.core.storage.options import Options
 from tests.simulator.transactions.node import SimulatedNode
+from tests.simulator.transactions.replicas import Committed
+from tests.simulator.transactions.substitutes import substituted
 from tests.simulator.world import Network, World
 
-NOTICED = 0.8  # the share of lost frames of requests that end their connection, as TCP's losses do
 ASK_S = 0.05  # between two attempts of the administrator
 Command = Callable[[SimulatedNode], Coro[object]]
 
@@ -45,12 +48,17 @@ def first_places(count: int) -> dict[int, tuple[int, ...]]:
 
 class Cluster:
     """`places`: the first nodes of each group, of which the first should lead; all nodes have the root. The balancer is
-    paused, since it goes by the sizes of files. Close the cluster, as its stores have threads."""
+    paused, since it goes by the sizes of files. Close the cluster, as its nodes have threads."""
 
     def __init__(self, world: World, places: Mapping[int, tuple[int, ...]], settings: Settings) -> None:
         self.world, self.network, self.settings = world, Network(world), settings
         self.sync_s, self.slow_share, self.padding = 0.002, 0.0, 0
         self.detour_s = DETOUR_S
+        self.log_kept_bytes = Options().log_kept_bytes
+        self.noticed_share = 0.8  # of the lost frames of requests: they end their connection, as all do with TCP
+        self.committed = Committed()
+        self.installed: list[tuple[int, int]] = []  # (node, group) for each checkpoint that has replaced a store
+        self._substitutes = ExitStack()
         self.notices_pauses = True  # as after SIGSTOP; otherwise only the interpreter is busy
         self.intercept: Callable[[int, int, bytes], bool] | None = None  # True: it has taken this frame
         self.machines: dict[int, SimulatedNode] = {}
@@ -75,13 +83,15 @@ class Cluster:
         return node
 
     def start(self) -> None:
+        self._substitutes.enter_context(substituted())
         for node in self.running:
             node.start()
         self._administer()
 
     def close(self) -> None:
-        for node in self.running:
-            node.close()
+        with self._substitutes:
+            for node in self.running:
+                node.close()
 
     @property
     def running(self) -> list[SimulatedNode]:
@@ -182,6 +192,15 @@ class Cluster:
 
     # ---- the nodes' Surroundings -----------------------------------------------------------------
 
+    def observe(self, replica: LocalReplica, has_new_store: bool) -> None:
+        """A checkpoint is checked at once, since later commits may hide what it lacks."""
+        self.committed.read(replica)
+        if has_new_store:
+            node = members.node_of(replica.raft.replica)
+            self.world.tell(f"node {node} has installed a checkpoint of group {replica.group}")
+            self.installed.append((node, replica.group))
+            self.committed.check(replica, self.map)
+
     def connected(self, node: int) -> dict[int, int]:
         """For each node to which this one has a connection: a number that differs if that has broken in between."""
         return {
@@ -201,7 +220,7 @@ class Cluster:
         if self.intercept is None or not self.intercept(source, target, frame):
             is_consensus = kind in (CONSENSUS, GROUPS)
             is_sent = self.network.send(source, target, frame, may_repeat=is_consensus)
-            if not (is_sent or is_consensus) and self.world.random.random() < NOTICED:
+            if not (is_sent or is_consensus) and self.world.random.random() < self.noticed_share:
                 self._breaks[frozenset((source, target))] += 1
 
     def exchange(self, source: int, target: int, own: Side) -> Side:

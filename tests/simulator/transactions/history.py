@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from enum import IntEnum
 from itertools import pairwise
@@ -17,15 +17,14 @@ from struct import Struct
 from typing import Literal, NamedTuple
 
 from phantomdb.cluster.replica import ROOT
-from phantomdb.cluster.store_log import StoreLog
-from phantomdb.core._ext.storage.sharding import decode
+from phantomdb.core._ext.storage.sharding import encode
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.storage.sharding.router import PREFIXES_PER_HASH_SLOT
 from tests.simulator.invariants import Violation
 
 KEYSPACES = b"kt"  # of keys in the root, and in groups
 Outcome = Literal["committed", "aborted", "unknown"]
 DELETED = 0  # in place of a version's writer
-_ENTRY = Struct("<QQ")
 _PREFIX = Struct(">cII")  # keyspace, table, number
 
 
@@ -55,6 +54,18 @@ class Key(NamedTuple):
     def stored(self) -> bytes:
         return prefix_of(self.group, self.table, self.number) + bytes((self.group - ROOT,))
 
+    @classmethod
+    def of(cls, stored: bytes) -> Key:
+        _, table, number = _PREFIX.unpack_from(stored)
+        return cls(stored[-1] + ROOT, number, Table(table))
+
+
+def batch_of(keys: Iterable[Key], value: bytes | None = None) -> bytes:
+    return b"".join(
+        encode([(key.stored, value)], -1 if key.group == ROOT else key.group * PREFIXES_PER_HASH_SLOT | 1)
+        for key in sorted(keys)
+    )
+
 
 @dataclass(eq=False)
 class Transaction:
@@ -74,22 +85,6 @@ class Transaction:
     error: PhantomError | None = None
     told_ts: int = 0
     ended: float = inf
-
-
-def versions_in(log: StoreLog, until: int) -> Iterator[tuple[bytes, int, int]]:
-    """(key, timestamp, writer) of the transactions' keys, in the order of the log."""
-    after = log.start
-    while (found := log.read(after, until, 1 << 20)) is not None and found[1] > after:
-        (data, after), at = found, 0
-        while at < len(data):
-            ts, size = index, _ = _ENTRY.unpack_from(data, at)
-            at += _ENTRY.size + size
-            for key, value, late in decode(data[at - size : at]):
-                if late is not None:  # late versions begin, or end
-                    ts = int.from_bytes(late[:8], "big") or index
-                elif key[0] in KEYSPACES:
-                    yield key, ts, DELETED if value is None else int(value)
-    assert found is not None, "the simulation has dropped entries of a log, and cannot be checked"
 
 
 class History:

@@ -23,7 +23,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.sharding.router import ROOT
 from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.timestamps import COUNTER_BITS, LOGICAL_BITS
-from tests.simulator.process import Process
+from tests.simulator.threads import ThreadedProcess
 
 T = TypeVar("T")
 # The engine stamps the root's commits by the real clock unless the floor is higher. In the year 2200 it always is.
@@ -42,9 +42,12 @@ class Wires(Protocol):
     def send(self, source: int, target: int, frame: bytes) -> None: ...
 
 
-class SimulatedMachine(Process):
+class SimulatedMachine(ThreadedProcess):
     clock_error_s = 0.0  # of its time of day, which then runs at the rate of its monotonic clock
     free_bytes = 1 << 40
+
+    def after_pass(self) -> None:
+        """For checkers."""
 
 
 class SimulatedHost:
@@ -100,6 +103,7 @@ class SimulatedHost:
         if self._run_pass is not None:
             self._set_clock()
             self._plan_pass((self._run_pass(True, False, True) - self.now()) / self._machine.clock_rate)
+            self._machine.after_pass()
 
     def _plan_pass(self, delay_s: float) -> None:
         delay_s = max(delay_s, 0) + INSTANT_S

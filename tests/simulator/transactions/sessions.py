@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.draining import QUICK_LOOK_S
 from phantomdb.core._ext.storage.engine import KeySpace
-from phantomdb.core._ext.storage.sharding import Checks, decode, encode, encode_range
+from phantomdb.core._ext.storage.sharding import Checks, decode, encode_range
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.storage.sharding.messages import (
     HAS_INTENTS,
@@ -31,19 +31,12 @@ from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, NOT_HERE, PR
 from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.core.support.stopping import thread
-from tests.simulator.transactions.history import Key, Table, Transaction, prefix_of
+from tests.simulator.transactions.history import Key, Table, Transaction, batch_of, prefix_of
 from tests.simulator.transactions.node import SimulatedNode
 
 KEYS = 3  # in the root, and in each group
 READ_VALUE, READ_EXISTS, FOR_UPDATE = 1, 2, 8  # in a batch of reads (docs/internals/formats-sharding.md)
 _AS_PARENT = bytes((READ_EXISTS, 0))
-
-
-def batch_of(keys: Iterable[Key], value: bytes | None = None) -> bytes:
-    return b"".join(
-        encode([(key.stored, value)], -1 if key.group == ROOT else key.group * PREFIXES_PER_HASH_SLOT | 1)
-        for key in sorted(keys)
-    )
 
 
 def _hash_slots(keys: Iterable[Key]) -> int:
@@ -73,6 +66,12 @@ class Session:
         self._unlocked: set[Key] = set()  # parents in the root that only a group holds
         self._was_leased = False  # a statement has run without a timestamp grant
         self._snapshots = ExitStack()
+        self._store = self._root.store
+
+    @property
+    def has_lost_store(self) -> bool:
+        """Whether a checkpoint has replaced the root under it. A server ends such sessions."""
+        return self._store is not self._root.store
 
     async def begin(self, age: int = 0) -> None:
         """Take a snapshot: for the transaction, or for its next statement. `age` makes it one of the past."""
@@ -80,7 +79,7 @@ class Session:
         while root.is_paused and not record.snapshots:  # the root is changing hands
             await agent.tasks.sleep(QUICK_LOOK_S)
         self.node.sessions.setdefault(record.number, record.began)
-        if not (root.raft.lease_until > self.node.now() and agent.oracle.is_running):
+        if not self.node.transactions.is_current():
             await agent.grants.take()
         self._take_snapshot(age)
         record.first_snapshot = record.first_snapshot or (0 if self._was_leased else record.snapshot)

@@ -2,11 +2,13 @@
 
     python -m tests.simulator --transactions --seed 42
 
-For some seconds everything fails while clients work at all isolation levels. Meanwhile nodes join and stop as planned,
-and replicas move; with --splits, groups are split instead. Then the faults end, commits have to go on, and nothing may
-stay prepared or locked. Last come faults that stay: as long as they leave a connected majority of the root and of a
-group, each node that says it is ready must write that group's rows.
-history.py checks what the clients were told, and constraints.py the keys that span groups.
+For some seconds everything fails while clients work at all isolation levels, and take locks. Meanwhile logs are
+truncated, nodes join and stop as planned, and replicas move; with --splits, groups are split instead. Then the faults
+end, commits have to go on, and nothing may stay prepared or locked. In some runs the cluster then rests, and grows
+again. Last come faults that stay: as long as they leave a connected majority of the root and of a group, each node that
+says it is ready must write that group's rows.
+history.py checks what the clients were told, constraints.py the keys that span groups, replicas.py each node's data,
+and locks.py who has held a lock.
 """
 
 from __future__ import annotations
@@ -19,30 +21,35 @@ from functools import partial
 from itertools import permutations
 from typing import NamedTuple
 
+from phantomdb.cluster.groups.log_truncation import REST_S
 from phantomdb.cluster.leader import ChangeRefused
+from phantomdb.cluster.locks.messages import CLAIM_TIMEOUTS
 from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.raft_state import Impossible, Settings
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.tasks import Coro
 from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.requests import logger
-from phantomdb.core._ext.storage.sharding import TIMESTAMP_RANGE, LeadingEngine, decode
+from phantomdb.core._ext.storage.sharding import TIMESTAMP_RANGE
 from phantomdb.core.errors import (
     CommitUnknown,
+    DatabaseClosed,
     GroupUnavailable,
     NotLeader,
     PhantomError,
     RetryableConflict,
     SnapshotTooOld,
 )
+from phantomdb.core.storage.locks import Mode, Target
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
 from tests.simulator.faults import ProcessFaults
 from tests.simulator.invariants import Violation
 from tests.simulator.transactions.cluster import Cluster, first_places
 from tests.simulator.transactions.constraints import Constraints
-from tests.simulator.transactions.history import History, Key, Transaction, versions_in
-from tests.simulator.transactions.node import LARGE_BYTES, SimulatedNode
-from tests.simulator.transactions.sessions import KEYS, Session, batch_of
+from tests.simulator.transactions.history import History, Key, Transaction
+from tests.simulator.transactions.locks import ADVISORY, TABLE, LockClients
+from tests.simulator.transactions.node import LARGE_BYTES, SEGMENT_BYTES, SimulatedNode
+from tests.simulator.transactions.sessions import KEYS, Session
 from tests.simulator.world import World
 
 PLACES: tuple[dict[int, tuple[int, ...]], ...] = (
@@ -54,6 +61,7 @@ HALVES = (0, 4, 8, 16, 24)  # the groups that there are after all splits
 PATIENCE_S = 90  # simulated time in which the cluster must recover once the faults end
 SETTLE_S = 10  # after lasting faults have begun
 RETRIES_S = 20  # from then on, for a round in which no write fails, as leaders may still move
+RESTED_S = 1.5 * REST_S  # after which idle replicas have truncated their logs
 EXPECTED = RetryableConflict, GroupUnavailable, NotLeader, CommitUnknown, SnapshotTooOld, Moved
 
 
@@ -63,6 +71,9 @@ class Report(NamedTuple):
     seconds: float  # simulated
     events: int
     outcomes: dict[str, int]  # of transactions
+    checkpoints: int  # that were installed
+    locks: int  # that were granted
+    kept_locks: int  # those of them that have outlasted an election
 
 
 class Scene(Cluster):
@@ -73,6 +84,7 @@ class Scene(Cluster):
         self.transactions: list[Transaction] = []
         self.keys = [Key(group, number) for group in self.places for number in range(KEYS)]
         self.constraints = Constraints(world.random, list(self.places))
+        self.locks = LockClients(world)
 
     def allow_splits(self) -> None:
         self.keys = [Key(group, number) for group in (ROOT, *HALVES) for number in range(KEYS)]
@@ -91,7 +103,7 @@ class Scene(Cluster):
             try:
                 await steps(session)
             except PhantomError as error:
-                record.error = error
+                record.error = NotLeader() if isinstance(error, DatabaseClosed) and session.has_lost_store else error
                 await session.end(error)
             node.clients -= 1
             self.world.tell(f"transaction {record.number} at node {node.number}: {record.outcome}")
@@ -138,29 +150,27 @@ class Scene(Cluster):
         for transaction in self.transactions:
             if not isinstance(transaction.error, (*EXPECTED, type(None))):
                 raise Violation(f"errors: transaction {transaction.number} got {transaction.error!r}")
-        replicas = {
-            group: [self.machines[node].replicas[group] for node in nodes]
-            for group, nodes in sorted(self.places.items())
-        }
-        history = History(
-            self.transactions,
-            [version for first, *_ in replicas.values() for version in versions_in(first.log, first.visible)],
-        )
+        history = History(self.transactions, [(one.key, one.ts, one.writer) for one in self.committed.versions])
         history.check()
         self.constraints.check(history)
-        for key in self.keys:
-            group = max(group for group in replicas if group <= key.group)
-            for replica in replicas[group]:
-                rows = decode(LeadingEngine(replica.store.engine, group, leads=False).get(batch_of([key]), 0, True))
-                if (int(rows[0][1] or 0) if rows else None) != history.value(key):
-                    raise Violation(
-                        f"replicas: {key} is {rows} at node {replica.raft.replica}, and {history.value(key)} in the log"
-                    )
+        for group, nodes in self.places.items():
+            for node in nodes:
+                self.committed.check(self.machines[node].replicas[group], self.map)
         return history
 
 
 def _visible(node: SimulatedNode, group: int) -> int:
     return node.replicas[group].visible if group in node.replicas else 0
+
+
+def truncate_log(node: SimulatedNode, group: int, *, compacts: bool = False) -> None:
+    """Do what follows when a replica has filled its log's segment and its memtables. The store then drops the log but
+    for `log_kept_bytes`."""
+    store = node.replicas[group].store
+    if not store.background.is_cutting:
+        with node.entered():
+            store.control.begin_log_segment(SEGMENT_BYTES)
+            (store.compact if compacts else store.flush)()
 
 
 @contextmanager
@@ -187,7 +197,17 @@ class _Faults(ProcessFaults[SimulatedNode]):
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(
-            cluster, [self.compact, self.transfer, self.hand_over, self.set_clock, self.fill_disk, self.stop]
+            cluster,
+            [
+                self.compact,
+                self.leave_behind,
+                self.depose,
+                self.transfer,
+                self.hand_over,
+                self.set_clock,
+                self.fill_disk,
+                self.stop,
+            ],
         )
 
     def _mend(self, machine: SimulatedNode) -> None:
@@ -197,10 +217,30 @@ class _Faults(ProcessFaults[SimulatedNode]):
     def compact(self) -> None:
         node = self._some_machine()
         for replica in node.replicas.values() if node.is_up else ():
-            if self.world.random.random() < 0.5:
-                replica.store.flush()
-            else:
-                replica.store.compact()
+            truncate_log(node, replica.group, compacts=self.world.random.random() < 0.5)
+
+    def leave_behind(self) -> None:
+        """A node is down or cut off, and just before it returns the others truncate their logs."""
+        away, duration_s = self._some_machine(), self._duration()
+
+        def truncate() -> None:
+            for node in self.group.running:
+                for group in node.replicas if node.is_up and node is not away else ():
+                    truncate_log(node, group)
+
+        self.world.after(0.9 * duration_s, truncate)
+        if away.is_up and self.world.random.random() < 0.5:
+            away.crash()
+            self.world.after(duration_s, self.group.restart, away)
+        else:
+            self._cut({link for link in permutations(self.group.machines, 2) if away.number in link}, duration_s)
+
+    def depose(self) -> None:
+        """The root's leader crashes, and a node misses the election. It may return too late to claim its locks."""
+        if leader := self.group.leader_of(ROOT):
+            self._crash(leader)
+            absent_s = self.group.settings.election_min_s * self.world.random.uniform(0, 2 * CLAIM_TIMEOUTS)
+            self.world.random.choice(self.group.running).paused_until = self.world.now + absent_s
 
     def transfer(self) -> None:
         group = self.world.random.choice(list(self.group.places))
@@ -263,12 +303,21 @@ class TransactionSimulation(Scene):
             node.clock_error_s = random.choice([-100, -0.3, 0, 0, 0, 0.3])
         self._pause_s = random.choice([0.02, 0.05])  # between the beginnings of two transactions
         self.constrained_share = random.choice([0.2, 0.5, 0.9])  # of the transactions
+        self.log_kept_bytes = random.choice([0, 0, self.log_kept_bytes])
+        self._rests = random.random() < 0.2
+        self._has_locks = False
+        if self.network.keeps_order and random.random() < 0.8:
+            self.add_lock_clients()
         self._is_busy = True
         self.faults = _Faults(self)
         if has_splits:
             self.allow_splits()
-        elif self.faults.compact not in self.faults.kinds:  # it drops large values, and the log with them
-            self.padding = LARGE_BYTES
+        else:
+            self.padding = random.choice([0, LARGE_BYTES])
+
+    def add_lock_clients(self) -> None:
+        """A session with the lock table relies on what TCP gives: frames keep their order, and a loss is noticed."""
+        self._has_locks, self.network.keeps_order, self.noticed_share = True, True, 1.0
 
     def run(self, seconds: float = 5.0) -> Report:
         try:
@@ -276,6 +325,7 @@ class TransactionSimulation(Scene):
                 self.start()
                 self.run_until(self.is_at_rest)
                 self._next()
+                self._next_lock()
                 self.faults.begin()
                 splits = [partial(self._split, group) for group in (0, 16, 0)]
                 for change in splits if self._has_splits else (self._join, self._move, self._move):
@@ -283,6 +333,9 @@ class TransactionSimulation(Scene):
                 self.world.run(self.world.now + seconds)
                 self.faults.end()
                 self._recover()
+                self._require_free_locks()
+                if self._rests:
+                    self._rest()
                 self._outlast()
                 self.check()
         except (AssertionError, Impossible) as error:
@@ -293,6 +346,9 @@ class TransactionSimulation(Scene):
             self.world.now,
             self.world.events,
             dict(Counter(one.outcome for one in self.transactions)),
+            len(self.installed),
+            sum(hold.first_term > 0 for hold in self.locks.holds),
+            sum(hold.first_term < hold.last_term for hold in self.locks.holds),
         )
 
     def _split(self, group: int) -> None:
@@ -325,9 +381,35 @@ class TransactionSimulation(Scene):
         if not self.run_until(lambda: not any(node.is_up and node.clients for node in self.running), step_s=0.2):
             raise Violation(f"liveness: after {PATIENCE_S} s without faults a transaction still waits")
 
+    def _require_free_locks(self) -> None:
+        """No client waits for ever, and no lock stays with one that has ended."""
+        if not self.run_until(lambda: not self.locks.open, step_s=0.2):
+            raise Violation(f"liveness: after {PATIENCE_S} s without faults a client still waits: {self.locks.open}")
+        deadline = self.world.now + PATIENCE_S
+        for target in (*ADVISORY, TABLE) if self._has_locks else ():
+            while not self._can_lock(self.world.random.choice(self.running), target):
+                if self.world.now > deadline:
+                    raise Violation(f"liveness: after {PATIENCE_S} s without faults nobody gets the lock {target}")
+
+    def _can_lock(self, node: SimulatedNode, target: Target) -> bool:
+        mode = Mode.ACCESS_EXCLUSIVE if target == TABLE else Mode.EXCLUSIVE
+        hold = self.locks.take(node, target, mode, 1.0) if node.is_up else None
+        self.world.run(self.world.now + 0.1)
+        self.run_until(lambda: not self.locks.open, step_s=0.1)
+        return hold is not None and hold.first_term > 0
+
+    def _rest(self) -> None:
+        """Let the idle replicas truncate their logs. Those that come afterwards can only begin with a checkpoint."""
+        self.require_rest()
+        self.world.run(self.world.now + RESTED_S)
+        self._join()
+        self._move()
+
     def _outlast(self) -> None:
         """Check liveness under faults that do not end, and then mend them."""
         self.require_rest()
+        # Raft is live only while messages are much quicker than an election, and a detour adds up its links' stalls.
+        self.network.delay_s = min(self.network.delay_s, self.settings.election_min_s / 30)
         random, nodes = self.world.random, sorted(self.machines)
         group, root = random.choice(self.map.groups), self.leader_of(ROOT)
         assert root is not None
@@ -399,6 +481,17 @@ class TransactionSimulation(Scene):
                 (self._lock, random.choice(ISOLATIONS)),
             ]
             self.begin(node, *random.choice(kinds))
+
+    def _next_lock(self) -> None:
+        if not (self._is_busy and self._has_locks):
+            return
+        random = self.world.random
+        self.world.after(random.expovariate(1 / 0.1), self._next_lock)
+        node, target = random.choice(self.running), random.choice([*ADVISORY, TABLE])
+        if node.is_up and sum(hold.node == node.number for hold in self.locks.open) < 3:
+            mode = random.choice(list(Mode) if target == TABLE else [Mode.EXCLUSIVE, Mode.EXCLUSIVE, Mode.SHARE])
+            until = self.world.now + random.choice([0, 0.3, 1.0, 5.0])
+            self.locks.take(node, target, mode, random.choice([0, 0.3, 3.0]), until)
 
     def _some(self, most: int) -> list[Key]:
         random = self.world.random

@@ -153,9 +153,11 @@ class Script(Scene):
 
 
 @contextmanager
-def script() -> Iterator[Script]:
+def script(log_kept_bytes: int | None = None) -> Iterator[Script]:
     """At the end everything is mended, and the whole history is checked."""
     with closing(Script()) as scene, failing_on_errors():
+        if log_kept_bytes is not None:
+            scene.log_kept_bytes = log_kept_bytes
         scene.start()
         for group, number in LEADERS.items():
             scene.lead(group, number)
