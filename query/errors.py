@@ -465,6 +465,7 @@ class BitStringLengthMismatch(QueryError):
 
 class PythonFunctionFailed(QueryError):
     code, sqlstate = "external_routine_exception", "38000"
+    id = ""  # under which the log has the mistake, if the message hides it
 
 
 class ExternalRoutineFailure(QueryError):

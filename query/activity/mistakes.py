@@ -42,9 +42,26 @@ def is_mistake(error: PhantomError) -> bool:
     return is_wrong and (is_of_result or bool(raising_place(error)))
 
 
+def masked(log: logging.Logger, what: str, error: PhantomError) -> PhantomError:
+    """Returns what a role other than the admin gets for an error of the Python function `what`."""
+    if _id_of(error) or not is_mistake(error):
+        return error
+    number = report_mistake(log, what, error)
+    failure = PythonFunctionFailed(f"internal error; the log has it as {number}")
+    failure.id = number
+    failure.__cause__ = error.__cause__ if isinstance(error, PythonFunctionFailed) else error  # it reaches no client
+    return failure
+
+
+def _id_of(error: BaseException) -> str:
+    return error.id if isinstance(error, PythonFunctionFailed) else ""
+
+
 def report_mistake(log: logging.Logger, what: str, error: BaseException, message: str = "") -> str:
     """Logs that `what` has failed, and returns the id for the client. The facts have a message only if it names things
     and quotes no value: the given one, or that of a statement with a wrong name or type."""
+    if known := _id_of(error):
+        return known
     if isinstance(error, QueryError) and error.sqlstate.startswith("42") and not isinstance(error, SyntaxFailure):
         message = str(error)
     cause = error.__cause__ if isinstance(error, PythonFunctionFailed) else None

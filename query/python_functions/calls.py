@@ -207,7 +207,11 @@ class _BatchCall:
         declaration = self._declaration
         function = registered(declaration, self._types, context.running())
         returned = _guarded(declaration.name, function.target, *arrays)
-        return returned_array(declaration.name, returned, declaration.result, len(arrays[0]))
+        try:
+            return returned_array(declaration.name, returned, declaration.result, len(arrays[0]))
+        except Exception as error:  # noqa: BLE001 - the result is the program's object
+            failure = results.translated(declaration.name, error)
+        raise failure
 
 
 # -------------------------------------------------------------------- aggregates

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import datetime
 import inspect
+import logging
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any, NamedTuple
 
 from phantomdb.core.errors import RetryableConflict
+from phantomdb.query import context
 from phantomdb.query import values as v
+from phantomdb.query.activity.mistakes import masked
 from phantomdb.query.errors import (
     DatatypeMismatch,
     FeatureNotSupported,
@@ -20,6 +23,7 @@ from phantomdb.query.errors import (
     ReadOnlyTransaction,
 )
 from phantomdb.query.plans.builder import type_of_value
+from phantomdb.query.roles import Role
 from phantomdb.query.values import Kind, Type
 from phantomdb.query.values.casts import caster
 from phantomdb.query.values.coercion import Context, can_cast
@@ -39,6 +43,7 @@ _PLAIN_ANY = frozenset({bool, float, str, bytes})
 _UNFINISHED = {CoroutineType: "a coroutine", GeneratorType: "a generator", AsyncGeneratorType: "an async generator"}
 _MONTH_DAYS = 30
 Row = tuple[object, ...]
+log = logging.getLogger("phantomdb.app")
 
 
 class Problem(NamedTuple):
@@ -90,16 +95,26 @@ def as_timedeltas(value: object) -> object:
 
 def translated(name: str, error: Exception) -> Exception:
     """The error of the statement for an exception of the function `name`. Errors of SQL stay as they are, so a function
-    may raise them on purpose."""
+    may raise them on purpose. Only the admin learns what a mistake was. The masking is here, and not in the frontends,
+    since a routine can catch the error and return its message."""
     failure: Exception
     if isinstance(error, ReadOnlyTransaction):
         failure = FeatureNotSupported(f"the Python function {name} may read the database, but not change it")
     elif isinstance(error, QueryError | RetryableConflict | MemoryError):
-        return error
+        failure = error
     else:
         failure = PythonFunctionFailed(f"the Python function {name} raised {type(error).__name__}: {error}")
-    failure.__cause__ = error
+    if failure is not error:
+        failure.__cause__ = error
+    if isinstance(failure, QueryError) and not _answers_admin():
+        return masked(log, f"the Python function {name}", failure)
     return failure
+
+
+def _answers_admin() -> bool:
+    if (running := context.running()) is None:
+        return False
+    return (running.role if running.caller is None else running.caller[0].identity.outer_role) is Role.ADMIN
 
 
 @lru_cache(maxsize=256)
@@ -111,22 +126,26 @@ def converter(name: str, target: Type) -> Callable[[object], object]:
     def convert(returned: object) -> object:
         if target.kind is Kind.ANY and type(returned) in _PLAIN_ANY:
             return returned
-        require_finished(returned, name)
-        value = own_value(returned)
-        if value is None:
-            return None
-        if element is not None and type(value) in (list, tuple):
-            return [element(item) for item in value]
         try:
-            source = type_of_value(value)
-        except FeatureNotSupported:
-            raise _mismatch(name, returned, target) from None
-        value = bound_value(value)
-        if target.kind in (Kind.JSON, Kind.ANY):
-            return unshared(value)
-        if not _keeps_value(source, target):
-            raise _mismatch(name, returned, target)
-        return caster(source, target, False)(value)
+            require_finished(returned, name)
+            value = own_value(returned)
+            if value is None:
+                return None
+            if element is not None and type(value) in (list, tuple):
+                return [element(item) for item in value]
+            try:
+                source = type_of_value(value)
+            except FeatureNotSupported:
+                raise _mismatch(name, returned, target) from None
+            value = bound_value(value)
+            if target.kind in (Kind.JSON, Kind.ANY):
+                return unshared(value)
+            if not _keeps_value(source, target):
+                raise _mismatch(name, returned, target)
+            return caster(source, target, False)(value)
+        except Exception as error:  # noqa: BLE001 - the result is the program's object
+            failure = translated(name, error)
+        raise failure
 
     return convert
 
@@ -182,14 +201,19 @@ def row_reader(name: str, columns: Sequence[tuple[str, Type]]) -> Callable[[obje
         return tuple([convert(value) for convert, value in zip(converters, values, strict=True)])
 
     def rows(item: Any) -> Iterator[Row]:
-        if not is_table(item):
-            yield row(item)
-            return
-        from phantomdb.query.loading.frames import reader_of
+        try:
+            if not is_table(item):
+                yield row(item)
+                return
+            from phantomdb.query.loading.frames import reader_of
 
-        for batch in reader_of(item):
-            for fields in batch.to_pylist():
-                yield row(tuple(fields.values()) if is_value else fields)
+            for batch in reader_of(item):
+                for fields in batch.to_pylist():
+                    yield row(tuple(fields.values()) if is_value else fields)
+            return
+        except Exception as error:  # noqa: BLE001 - properties and streams of Arrow run the program's code
+            failure = translated(name, error)
+        raise failure
 
     return rows
 

@@ -211,6 +211,12 @@ class Identity:
         name = self._session.settings.values.get("session_authorization")
         return self.login if name is None or name == self.login[0] else _user_named(name)
 
+    @property
+    def outer_role(self) -> AnyRole:
+        """The role outside any routine with its owner's rights: that of whoever gets the statement's answer."""
+        name = self._session.settings.values.get("role", "none")
+        return (self._authorized() if name == "none" else _user_named(name))[1]
+
     def update(self) -> None:
         """Computes the user and the role anew, after a change of the login, the settings or the definer."""
         session = self._session
