@@ -25,7 +25,7 @@ from phantomdb.app import stored_changes
 from phantomdb.app.jobs.queue import Entry, Failure, Queue, is_passing, seconds_until
 from phantomdb.app.jobs.worker import POLL_S, NotRun, Worker, require_run
 from phantomdb.app.migrations import is_migration
-from phantomdb.core.errors import DatabaseClosed, FeedLost, PhantomError
+from phantomdb.core.errors import ConsumerLost, DatabaseClosed, FeedLost, PhantomError
 from phantomdb.embedded.context import Context, Row, call_with_context
 from phantomdb.query.catalog.objects import DEFAULT_SCHEMA, Table
 from phantomdb.query.consumers import positions
@@ -107,7 +107,13 @@ class Handler(Queue):
         with suppress(UndefinedDatabase), database.session(self.database) as session:
             session.sql(skip, [self.name, database.timestamp])
 
+    def position(self, session: ProgramSession) -> int | None:
+        """None: there is no consumer."""
+        return session.run_statement(partial(positions.position_of, session, name=self.name), writes=False)
+
     def unfinished(self, session: ProgramSession) -> str | None:
+        if self.position(session) is None:  # the subscription would create it, and so hide a drop
+            return f"{self.name} has no consumer yet; the log phantomdb.app may say why"
         with session.changes(self.tables, timeout_s=0, consumer=self.name) as feed:
             if any(batch.changes for batch in feed):
                 return f"{self.name} has not got all changes; the log phantomdb.app may say why"
@@ -127,6 +133,9 @@ class Delivery(Worker):
         self._batches: ConsumerStream[Result] | None = None
         self._has_parked = True  # as far as the last look at the queue has shown
         self._look_s = 0.0  # when the next one is due
+        self._lost_at: tuple[object, int | None] | None = (
+            None  # the term and the position from which the consumer cannot go on
+        )
 
     def stop(self) -> None:
         """Also ends the wait for a batch, which each test with a copy would else sit out."""
@@ -135,12 +144,12 @@ class Delivery(Worker):
             batches.close()
 
     def define(self, session: ProgramSession, since: int) -> None:
-        """The consumer's tables need not exist yet."""
+        """The consumer's tables need not exist yet. The consumer comes before the queue's name, so that a name without
+        a consumer tells of a drop."""
         if since := max(since, self._absent_ts):
             since = max(since, self._store.feed_start()[1])  # after a quiet time, the last commit soon is too old
-        self._handler.define(session, is_handler=True)
-        stored_changes.define_view(session)
         name, tables = self._handler.name, self._handler.tables
+        was_dropped = self._handler.is_handler(session) and self._handler.position(session) is None
         create = partial(
             positions.create, session, name=name, tables=tables, subscribed=positions.subscribed_names(tables)
         )
@@ -148,7 +157,18 @@ class Delivery(Worker):
             session.run_statement(partial(create, since=since or None))
         except FeedLost:
             session.run_statement(create)
+        if was_dropped:
+            log.error("the handler %s begins anew and misses earlier changes: its consumer has been dropped", name)
         self._absent_ts = 0
+        self._handler.define(session, is_handler=True)
+        stored_changes.define_view(session)
+
+    def _take_lock(self, session: ProgramSession) -> bool:
+        """Also takes the lock against a drop of the consumer, unless that is lost: then a drop is the only way on."""
+        if self._lost_at is not None and self._lost_at == (self._term, self._handler.position(session)):
+            return False
+        self._lost_at, number = None, positions.handlers_lock(self._handler.name)
+        return super()._take_lock(session) and bool(session.sql("SELECT pg_try_advisory_lock(?)", [number]).scalar())
 
     def serve(self, session: ProgramSession) -> None:
         name, tables = self._handler.name, self._handler.tables
@@ -163,6 +183,9 @@ class Delivery(Worker):
                 while not self._is_over and not batches.is_closed:
                     if (batch := batches.next(self._retry_due(session))) is not None:
                         self._deliver_batch(session, batch)
+        except ConsumerLost:
+            self._lost_at = self._term, self._handler.position(session)
+            raise
         except NotRun as error:
             advice = "It must be a plain function; it may call asyncio.run()"
             log.error("the handler %s has stopped, and its changes are kept: %s. %s", name, error, advice)

@@ -7,6 +7,7 @@ replication slot does in PostgreSQL. It belongs to the role that has created it,
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
+from hashlib import blake2b
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -24,12 +25,14 @@ from phantomdb.query.errors import (
     FeatureNotSupported,
     InsufficientPrivilege,
     InvalidParameterValue,
+    ObjectInUse,
     ProgramLimitExceeded,
     ReadOnlyTransaction,
     UndefinedDatabase,
     UndefinedObject,
 )
 from phantomdb.query.roles import Role
+from phantomdb.query.sessions.services import SessionLocks
 
 if TYPE_CHECKING:
     from phantomdb.query.execution.session_state import SessionState
@@ -164,9 +167,21 @@ def acknowledge(session: SessionState, rows: RowTransaction, name: str, timestam
     _keys_to_write(session, rows).put(key, encode(replace(consumer, position=timestamp)))
 
 
+def handlers_lock(name: str) -> int:
+    """The advisory lock that a handler holds while it uses the consumer."""
+    return int.from_bytes(blake2b(name.encode(), digest_size=8, person=b"consumer").digest(), signed=True)
+
+
 def drop(session: SessionState, rows: RowTransaction, name: str) -> None:
+    """Raises ObjectInUse while a handler runs on the consumer, as PostgreSQL does for an active replication slot."""
     key, _ = _existing(session, rows, name)
-    _keys_to_write(session, rows).delete(key)
+    keys = _keys_to_write(session, rows)
+    if not SessionLocks(session, rows).acquire((handlers_lock(name),), is_shared=True, is_local=True, waits=False):
+        raise ObjectInUse(
+            f'consumer "{name}" belongs to a running handler, which would miss changes; first remove the handler from '
+            "the App, or pass over its backlog with pg_acknowledge()"
+        )
+    keys.delete(key)
     _tell_writers(session, rows)
 
 

@@ -156,7 +156,7 @@ class SessionLocks(Struct, eq=False):
         """Whether the lock was acquired. A transaction that has read nothing yet then sees what the previous holder has
         committed. Raises LockNotAvailable if lock_timeout has expired. Raises NotLeader if there is no leader to grant
         it."""
-        session, transaction = self.session, self.rows.transaction
+        session = self.session
         is_application = (
             isinstance(session.identity.role, str)
             and not session.backend.is_user
@@ -164,6 +164,11 @@ class SessionLocks(Struct, eq=False):
         )
         if not (is_application and session.identity.may_write):
             session.identity.require(Role.WRITER, "take advisory locks")  # or a reader could hold up writers
+        return self.acquire(numbers, is_shared=is_shared, is_local=is_local, waits=waits)
+
+    def acquire(self, numbers: tuple[int, ...], *, is_shared: bool, is_local: bool, waits: bool) -> bool:
+        """take() for the database's own use, whatever the role."""
+        session, transaction = self.session, self.rows.transaction
         transaction.term.require()
         target, mode = self._lock(numbers, is_shared)
         owner = transaction.holder if is_local else session.advisory_holder.owner

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hmac
 import json
+import os
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
@@ -337,3 +338,54 @@ def test_a_new_release_may_change_the_tables_of_a_handler(tmp_path: Path, caplog
             db.sql(f"INSERT INTO {table} VALUES (?)", [count])
             assert seen(db, count)[-1] == table
     assert "the handler copy no longer follows other" in caplog.text
+
+
+DROP = "SELECT pg_drop_consumer('copy_name')"
+BEGINS_ANEW = "the handler copy_name begins anew and misses earlier changes: its consumer has been dropped"
+
+
+@pytest.mark.parametrize("level", ["serializable", "repeatable read", "read committed"])
+def test_the_consumer_of_a_running_handler_cannot_be_dropped(level: str) -> None:
+    app, _ = copying()
+    with phantomdb.open(":memory:", app=app) as db:
+        db.sql(f"{SCHEMA}; INSERT INTO item VALUES (1, 'a'); SET default_transaction_isolation = '{level}'")
+        assert seen(db, 1) == ["a"]
+        with pytest.raises(errors.ObjectInUse, match="running handler"):
+            db.sql(DROP)
+        db.sql("CREATE DATABASE other")
+        with db.session("other") as other:
+            other.sql(f"SELECT pg_create_consumer('copy_name'); {DROP}")
+        db.sql("INSERT INTO item VALUES (2, 'b')")
+        assert seen(db, 2) == ["a", "b"]
+
+
+def test_a_handler_logs_that_its_consumer_was_dropped_while_it_was_away(tmp_path: Path, caplog: Any) -> None:
+    app, _ = copying()
+    for _ in range(2):
+        with phantomdb.open(tmp_path / "db", app=app) as db:
+            db.sql(SCHEMA.replace("TABLE", "TABLE IF NOT EXISTS"))
+            app.wait_until_idle(db)
+    assert BEGINS_ANEW not in caplog.messages
+    with phantomdb.open(tmp_path / "db") as db:
+        db.sql(DROP)
+    with phantomdb.open(tmp_path / "db", app=app) as db:
+        db.sql("INSERT INTO item VALUES (1, 'a')")
+        assert seen(db, 1) == ["a"]
+    assert caplog.messages.count(BEGINS_ANEW) == 1
+
+
+def test_a_lost_consumer_can_be_dropped_under_its_handler(tmp_path: Path, caplog: Any) -> None:
+    app, _ = copying()
+    with phantomdb.open(tmp_path / "db", app=app) as db:
+        db.sql(f"{SCHEMA}; CREATE TABLE churn (data bytea); INSERT INTO churn VALUES ('')")
+    options: dict[str, Any] = {"retention_s": 0, "consumer_lag_bytes": 1000, "durability": "none"}
+    with phantomdb.open(tmp_path / "db", **options) as db:
+        for _ in range(20):
+            db.sql("UPDATE churn SET data = ?", [os.urandom(20_000)])
+        until(lambda: db.compact() or db.stats()["consumers_lost"] == 1)
+    with phantomdb.open(tmp_path / "db", app=app) as db:
+        until(lambda: "cannot go on" in caplog.text)
+        db.sql(DROP)
+        until(lambda: BEGINS_ANEW in caplog.messages)
+        db.sql("INSERT INTO item VALUES (1, 'a')")
+        assert seen(db, 1) == ["a"]

@@ -39,6 +39,7 @@ TABLES = """CREATE SCHEMA IF NOT EXISTS job;
     ALTER TABLE job.queue ENABLE ROW LEVEL SECURITY"""
 ENQUEUE = """INSERT INTO job.queue (name, arguments, run_at)
     VALUES (?, ?::text::json, pg_catalog.now() + ?::float8 * interval '1 second') RETURNING id"""
+IS_HANDLER = "SELECT is_handler FROM job.definition WHERE name = ?"
 PAUSE_S_GROWN = 60.0  # pauses double up to this
 PAUSE_S_MAX = 86_400.0
 PASSING_S = 0.25  # the least pause after an error that uses up no retry
@@ -88,15 +89,19 @@ class Queue:
         """Creates the tables unless they exist, and lets the queue take this name."""
 
         def define(_transaction: object) -> None:
-            if session.sql("SELECT to_regclass('job.definition')").scalar() is None:
+            if not _has_tables(session):
                 session.sql(TABLES)
-            if session.sql("SELECT is_handler FROM job.definition WHERE name = ?", [self.name]).scalar() != is_handler:
+            if session.sql(IS_HANDLER, [self.name]).scalar() != is_handler:
                 session.sql(
                     "INSERT INTO job.definition VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET is_handler = $2",
                     [self.name, is_handler],
                 )
 
         session.run(define)
+
+    def is_handler(self, session: AnySession) -> bool:
+        """Whether the database already knows this name as that of a handler."""
+        return _has_tables(session) and bool(session.sql(IS_HANDLER, [self.name]).scalar())
 
     def first(self, session: ProgramSession, count: int) -> list[Entry]:
         """The next entries in the order of their times, due or not."""
@@ -152,6 +157,10 @@ class Queue:
                 AND (error IS NOT NULL OR row_key IS NOT NULL)""",
             [self.name],
         )
+
+
+def _has_tables(session: AnySession) -> bool:
+    return session.sql("SELECT to_regclass('job.definition')").scalar() is not None
 
 
 def is_passing(error: BaseException) -> bool:
