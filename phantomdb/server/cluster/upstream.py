@@ -9,7 +9,9 @@ it once more, which costs as much as running a statement.
 from __future__ import annotations
 
 import asyncio
+import logging
 import ssl
+import time
 from collections.abc import AsyncIterable, Callable
 from typing import cast
 from urllib.parse import urlsplit
@@ -20,6 +22,8 @@ CONNECT_S = 2.0
 IDLE_CONNECTIONS_MAX = 100  # to one node
 IDLE_S = 2.0  # below the 5 s after which a node may close a connection to make room
 UNREAD_BYTES_MAX = 1 << 18  # of an answer; beyond that the other node waits for the client
+REPORT_S = 60.0  # between two lines of the log about the TLS of one node
+log = logging.getLogger("phantomdb.server")
 
 Headers = list[tuple[bytes, bytes]]  # with names in lower case
 
@@ -160,6 +164,7 @@ class Upstreams:
     def __init__(self, tls: Callable[[], ssl.SSLContext]) -> None:
         self._tls = tls
         self._idle: dict[str, dict[Upstream, asyncio.TimerHandle]] = {}  # by URL
+        self._report_due_s: dict[str, float] = {}  # by URL
 
     async def take(self, url: str) -> Upstream:
         """Returns a connection to a node, which the caller must release. Raises OSError."""
@@ -169,14 +174,30 @@ class Upstreams:
             return upstream
         address = urlsplit(url)
         tls = self._tls() if address.scheme == "https" else None
-        async with asyncio.timeout(CONNECT_S):
-            _, upstream = await asyncio.get_running_loop().create_connection(
-                lambda: Upstream(address.netloc, idle),
-                address.hostname or "",
-                address.port or (443 if tls else 80),
-                ssl=tls,
-            )
+        try:
+            async with asyncio.timeout(CONNECT_S):
+                _, upstream = await asyncio.get_running_loop().create_connection(
+                    lambda: Upstream(address.netloc, idle),
+                    address.hostname or "",
+                    address.port or (443 if tls else 80),
+                    ssl=tls,
+                )
+        except ssl.SSLError as error:
+            self._report(url, error)
+            raise
         return upstream
+
+    def _report(self, url: str, error: ssl.SSLError) -> None:
+        """Logs a failed handshake, but seldom: each request tries many times. Unlike a node that is down, this lasts
+        until an operator acts, and consensus does not notice it."""
+        if (now_s := time.monotonic()) >= self._report_due_s.get(url, now_s):
+            self._report_due_s[url] = now_s + REPORT_S
+            hint = (
+                f"give that node a valid certificate for {urlsplit(url).hostname}, or --advertise a name that its "
+                "certificate has; the certificate must be trusted by this system, or be the same on all nodes"
+            )
+            facts = {"url": url, "reason": getattr(error, "verify_message", None) or str(error), "hint": hint}
+            log.error("HTTP requests cannot be forwarded: TLS with another node fails", extra={"facts": facts})
 
     def close(self) -> None:
         """Closes those that are idle."""

@@ -6,10 +6,12 @@ import asyncio
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import closing, suppress
+from pathlib import Path
 
 import pytest
 
 from phantomdb.server.cluster.upstream import UNREAD_BYTES_MAX, Upstream, Upstreams
+from tests.support.certificates import certificate_in
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 Send = Callable[..., Awaitable[Upstream]]
@@ -114,3 +116,24 @@ def test_a_large_answer_waits_for_its_reader() -> None:
 
     size = 20 * UNREAD_BYTES_MAX
     play(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%b" % (size, bytes(size)), client, hangs_up=True)
+
+
+@pytest.mark.parametrize(("is_trusted", "reason"), [(True, "not valid for '127.0.0.2'"), (False, "signed certificate")])
+def test_a_refused_certificate_is_logged_once_with_the_remedy(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, is_trusted: bool, reason: str
+) -> None:
+    certificate, key = certificate_in(tmp_path)
+    shown = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    shown.load_cert_chain(certificate, key)
+    trusting = ssl.create_default_context(cafile=certificate if is_trusted else None)
+
+    async def run() -> None:
+        async with await asyncio.start_server(lambda _, writer: writer.close(), "127.0.0.2", 0, ssl=shown) as server:
+            upstreams = Upstreams(lambda: trusting)
+            for _ in range(3):
+                with pytest.raises(ssl.SSLCertVerificationError):
+                    await upstreams.take(f"https://127.0.0.2:{server.sockets[0].getsockname()[1]}")
+
+    asyncio.run(run())
+    (facts,) = [record.facts for record in caplog.records if "cannot be forwarded" in record.getMessage()]
+    assert reason in facts["reason"] and "certificate for 127.0.0.2, or --advertise" in facts["hint"]
