@@ -88,7 +88,7 @@ class TransactionClosed(PhantomError):
 class RetryableConflict(PhantomError):
     code, retry = "conflict", True
     advice = "another transaction changed what this one read; run it again (db.run does)"
-    sqlstate: str  # set for a deadlock and a lock timeout; otherwise 40001 applies
+    sqlstate = "40001"  # a deadlock and a lock timeout set their own
 
     @property
     def holder(self) -> int:

@@ -6,7 +6,6 @@ from phantomdb.core import errors
 
 # The most specific come first.
 _STATES: tuple[tuple[type[errors.PhantomError], str], ...] = (
-    (errors.RetryableConflict, "40001"),
     (errors.OutOfMemory, "53200"),
     (errors.DiskFull, "53100"),
     (errors.LimitExceeded, "54000"),

@@ -547,7 +547,7 @@ class LockTable(Watchable):
 
 
 def is_timeout(conflict: RetryableConflict) -> bool:
-    return getattr(conflict, "sqlstate", None) == "55P03"
+    return conflict.sqlstate == "55P03"
 
 
 def timed_out(target: Target, timeout_s: float) -> RetryableConflict:
