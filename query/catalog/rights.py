@@ -211,10 +211,12 @@ class Rights:
 
     def has_by_level(self, privilege: str, item: Grantable) -> bool:
         """Whether the role has the privilege without a grant, as reader, writer or admin. TRUNCATE removes hidden rows,
-        too, so under policies even a writer needs a grant for it."""
+        too, so under policies even a writer needs a grant for it. So does setval() where the role is shut out."""
         if self.level is None or self.level is Role.ADMIN:
             return self.level is not None
         passes_policies = privilege == "truncate" and isinstance(item, Table) and self.has_policies(item)
+        if privilege == "update" and isinstance(item, Sequence) and item.owner is not None:
+            passes_policies = self.is_shut_out(self._objects.get(item.owner[0]))
         return is_of_level(self.level, privilege, class_of(item)) and not (passes_policies or takes_grant(item))
 
     def is_granted(self, privilege: str, item: Grantable, column: int | None = None) -> bool:
@@ -296,6 +298,18 @@ class Rights:
         """Whether row security applies to the role in this table, with or without a policy for it."""
         is_exempt = self._bypasses or (table.owned_by in self.names and not table.forces_row_security)
         return table.has_row_security and not is_exempt
+
+    def is_shut_out(self, item: object) -> bool:
+        """Whether this is a table whose row security lets the role change no row at all, as that of the jobs does. A
+        writer's level then gives it no means to stop those who may."""
+        return (
+            isinstance(item, Table)
+            and self.has_policies(item)
+            and all(
+                policy.is_restrictive or policy.command == "select" or self.names.isdisjoint(policy.roles)
+                for policy in item.policies
+            )
+        )
 
     def policies(self, table: Table, command: str) -> list[Policy]:
         """Returns the policies that apply to the role for "select", "insert", "update" or "delete", sorted by name."""

@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.storage.locks import Mode, Target
 from phantomdb.query.catalog.keys import ROWS_PREFIX, id_range
-from phantomdb.query.catalog.objects import Table, View
+from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Table, View
+from phantomdb.query.catalog.rights import Rights, denied, owner_rights
 from phantomdb.query.errors import LockNotAvailable
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.rewrite import walk
@@ -19,7 +20,6 @@ from phantomdb.query.tables.rows import RowTransaction, await_visible, cover_val
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Catalog, Relation
-    from phantomdb.query.catalog.rights import Rights
     from phantomdb.query.execution.session_state import SessionState
 
 _WRITING = ("update", "delete", "truncate")
@@ -40,7 +40,7 @@ def lock_table(
         rights.require_use(relation)
     for user, checked in _with_users(rows.catalog, rights, relation):
         if user is not None:
-            user.require_one(_PRIVILEGES.get(mode, _WRITING), checked)
+            _require_right(user, checked, mode)
     if not session.identity.may_write:  # a reader holds up nobody
         rows.fence(table)
         return
@@ -71,6 +71,13 @@ def lock_table(
         rows.catalog = session.transaction_state.caught_up(rows, rows.catalog)
 
 
+def _require_right(user: Rights, relation: Relation, mode: Mode) -> None:
+    user.require_one(_PRIVILEGES.get(mode, _WRITING), relation)
+    takes_grant = mode > Mode.ROW_EXCLUSIVE and user.is_shut_out(relation)  # any change takes the weaker modes
+    if takes_grant and not any(user.is_granted(privilege, relation) for privilege in _WRITING):
+        raise denied(relation, "No policy lets the role change its rows, so this lock takes a grant.")
+
+
 def _passes(rows: RowTransaction, relation: int, mode: Mode) -> bool:
     """Whether the transaction goes on without the lock, because a neighbour is in its way. Two locks that both stop
     writers do wait for each other."""
@@ -84,9 +91,8 @@ def _with_users(catalog: Catalog, user: Rights | None, relation: Relation) -> It
     if not isinstance(relation, View) or relation.partition is not None:
         return
     named = relation.depends_on
-    if not relation.is_invoker:
-        from phantomdb.query.catalog.rights import owner_rights
-
+    is_writers = not relation.owned_by and catalog.schema_by_id(relation.schema).name == TEMPORARY_SCHEMA
+    if not (relation.is_invoker or is_writers):  # a writer's view has no owner, and must not pass for the admin's
         user = owner_rights(catalog, relation)
         scans = [part for part in walk(relation.query) if isinstance(part, plan.Scan) and not part.through]
         named = (*(number for number, _ in relation.reads), *(scan.table for scan in scans)) if user else named
@@ -105,6 +111,9 @@ def lock_for_definition(session: SessionState, rows: RowTransaction, locks: Sequ
     """Takes the locks of a definition, or leaves them to the commit. Raises RetryableConflict after a deadlock or a
     wait that was too long, and as RowTransaction.after_lock() does."""
     holder = rows.transaction.holder
+    # Only a serializable commit notices the rows that a backfill has missed because optimistic writers added them.
+    misses_rows = rows.transaction.isolation != "serializable" and not session.defines_concurrently
+    closed = _closed_to_writers(rows.catalog, locks) if misses_rows or session.defines_exclusively else []
     if (
         holder.locks_tables
         or session.transaction_state.is_autocommit
@@ -112,13 +121,19 @@ def lock_for_definition(session: SessionState, rows: RowTransaction, locks: Sequ
     ):
         has_waited = [holder.outwait(*lock) for lock in locks if session.defines_concurrently]
         has_waited += [holder.lock(*lock) for lock in locks]
-        if session.defines_exclusively:  # or a backfill would miss the rows that come before the commit
-            range_count = len(holder.ranges or ())
-            for (kind, number), mode in locks:
-                table = kind == "relation" and isinstance(number, int) and rows.catalog.get(number)
-                if isinstance(table, Table) and mode >= Mode.SHARE:
-                    _stop_writers(session, rows, table.id)
+        range_count = len(holder.ranges or ())
+        for table in closed:
+            _stop_writers(session, rows, table)
+        if session.defines_exclusively:
             has_waited.append(len(holder.ranges or ()) > range_count)  # a writer may have come since the snapshot
         rows.after_lock(any(has_waited))
     else:
         holder.lock_at_commit(locks)
+        for table in closed:
+            cover_validated(rows.space, *id_range(table))
+
+
+def _closed_to_writers(catalog: Catalog, locks: Sequence[tuple[Target, Mode]]) -> list[int]:
+    """The tables whose locks among these conflict with any change of rows."""
+    numbers = [number for (kind, number), mode in locks if kind == "relation" and mode >= Mode.SHARE]
+    return [number for number in numbers if isinstance(number, int) and isinstance(catalog.get(number), Table)]

@@ -16,6 +16,7 @@ from pydantic import BaseModel, Field, SecretStr
 
 import phantomdb
 from phantomdb import UNSET, AnySession, AsyncSession, Context, Unset, errors
+from phantomdb.app import stored_changes
 from phantomdb.app.jobs import worker
 from phantomdb.app.jobs.schedule import Schedule
 from tests.support.waiting import PATIENCE_S, until
@@ -131,6 +132,60 @@ def test_only_the_admin_reads_or_writes_jobs_whatever_is_granted(db: phantomdb.D
             app.enqueue(session, note, name="forged")
         assert role == "reader" or not session.sql("DELETE FROM job.queue").row_count
     assert column(db, "SELECT arguments FROM job.queue") == [{"name": "secret"}]
+
+
+@pytest.mark.parametrize("role", ["writer", "heir"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT setval('job.queue_id_seq', 9223372036854775807)",
+        "ALTER SEQUENCE job.queue_id_seq RESTART",
+        "ALTER TABLE job.queue ALTER id RESTART",
+        "TRUNCATE job.queue RESTART IDENTITY",
+        "LOCK job.queue",
+        "LOCK job.queue IN SHARE MODE",
+        "LOCK job.definition IN EXCLUSIVE MODE",
+        "CREATE TEMP VIEW mine AS SELECT * FROM job.queue; LOCK mine",
+        "CREATE TEMP VIEW mine AS SELECT (SELECT count(*) FROM job.queue); LOCK mine",
+        "LOCK on_change.failure",
+        "CREATE TEMP TABLE mine (n bigint DEFAULT setval('job.queue_id_seq', 1)); INSERT INTO mine DEFAULT VALUES",
+        "CREATE TEMP VIEW mine AS SELECT setval('job.queue_id_seq', 1); SELECT * FROM mine",
+        "INSERT INTO job.queue (id, name) VALUES (1, 'note')",
+    ],
+)
+def test_a_writer_is_refused_what_would_stop_the_queue(db: phantomdb.Database, role: str, text: str) -> None:
+    db.sql(f"CREATE ROLE heir IN ROLE writer; {stored_changes.VIEW}")
+    with db.session(role=role) as session:
+        session.sql("BEGIN ISOLATION LEVEL READ COMMITTED")
+        with pytest.raises(errors.InsufficientPrivilege):
+            session.sql(text)
+        assert app.enqueue(db, note, name="a").scalar() == 1
+
+
+@pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
+def test_what_a_writer_may_lock_does_not_stop_the_queue(db: phantomdb.Database, level: str) -> None:
+    app.enqueue(db, note, name="later", delay=timedelta(days=1))
+    with db.session(role="writer") as session:
+        session.sql(f"""BEGIN ISOLATION LEVEL {level}; LOCK job.queue IN ROW EXCLUSIVE MODE;
+            SELECT FROM job.definition FOR UPDATE; SELECT FROM job.queue FOR UPDATE;
+            UPDATE job.queue SET attempts = 1; DELETE FROM job.queue; DELETE FROM job.definition""")
+        app.enqueue(db, note, name="a")
+        until(lambda: column(db, "SELECT name FROM done") == ["a"])
+
+
+@pytest.mark.parametrize(
+    "opening",
+    [
+        "CREATE POLICY mine ON job.queue TO writer USING (false)",
+        "GRANT UPDATE ON job.queue, job.queue_id_seq TO PUBLIC",
+        "ALTER ROLE writer BYPASSRLS",
+    ],
+)
+def test_a_policy_or_grant_gives_a_writer_locks_and_sequences_back(db: phantomdb.Database, opening: str) -> None:
+    db.sql(opening)
+    with db.session(role="writer") as session:
+        session.sql("BEGIN; LOCK job.queue; SELECT setval('job.queue_id_seq', 6); COMMIT")
+    assert app.enqueue(db, note, name="a").scalar() == 7
 
 
 def test_a_query_and_another_database_cannot_enqueue(db: phantomdb.Database) -> None:

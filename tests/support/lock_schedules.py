@@ -8,6 +8,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
 from typing import Any
 
 import pytest
@@ -333,6 +334,39 @@ def test_a_view_with_its_users_rights_locks_no_table_that_the_user_may_not(one: 
     one("SET ROLE guest", "BEGIN", "LOCK rich")
     with pytest.raises(e.InsufficientPrivilege):
         one("LOCK v")
+
+
+@pytest.mark.parametrize("level", WAITING_LEVELS)
+def test_a_backfill_misses_no_row_of_an_optimistic_writer(one: Client, two: Client, level: str) -> None:
+    one(f"BEGIN ISOLATION LEVEL {level}", "ALTER TABLE note ADD m integer", "UPDATE note SET m = n")
+    with pytest.raises(RetryableConflict):
+        two("BEGIN ISOLATION LEVEL SERIALIZABLE", "INSERT INTO note VALUES (1, 7)", "COMMIT")
+    insert = two.waiting("SET default_transaction_isolation = serializable", "INSERT INTO note VALUES (1, 7)")
+    one("ALTER TABLE note DROP n", "COMMIT")
+    insert.result(PATIENCE_S)
+    assert one("SELECT id, m FROM note") == [(1, 7)]
+
+
+@pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
+def test_a_backfill_without_table_locks_commits_beside_no_writer(
+    db: phantomdb.Database, two: Client, isolation: Any
+) -> None:
+    transaction = db.transaction(isolation=isolation)
+    transaction.sql("ALTER TABLE note ADD m integer; UPDATE note SET m = n")
+    insert = two.start("INSERT INTO note VALUES (1, 7)")
+    transaction.sql("ALTER TABLE note DROP n")
+    with suppress(RetryableConflict):
+        transaction.commit()
+    insert.result(PATIENCE_S)
+    assert two("SELECT * FROM note") == [(1, 7)]
+
+
+def test_the_conflict_of_a_commit_has_its_sqlstate(one: Client, two: Client) -> None:
+    one("BEGIN ISOLATION LEVEL SERIALIZABLE", "UPDATE account SET balance = balance + 1")
+    two("UPDATE account SET balance = 0")
+    with pytest.raises(RetryableConflict) as caught:
+        one("COMMIT")
+    assert caught.value.sqlstate == "40001"
 
 
 def test_a_serializable_definition_takes_its_locks_at_the_commit(one: Client, two: Client) -> None:

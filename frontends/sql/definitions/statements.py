@@ -250,8 +250,10 @@ def _perform(
                 for table in step.tables:
                     fire_for_truncate(rows.catalog.table(table), rows.routines, is_after=step.is_after)
             case Restart():
-                if rights is None or not rights.owns(rows.catalog.sequence(step.sequence)):
+                sequence = rows.catalog.sequence(step.sequence)
+                if rights is None or not rights.owns(sequence):
                     sql.session.identity.require(Role.WRITER, "restart sequences")
+                    sql.session.identity.rights.require("update", sequence)
                 sql.session.define(rows, partial(_restarted, rows, step), least=Role.WRITER)
             case Nested():
                 try:
