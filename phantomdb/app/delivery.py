@@ -144,12 +144,16 @@ class Delivery(Worker):
             batches.close()
 
     def define(self, session: ProgramSession, since: int) -> None:
-        """The consumer's tables need not exist yet. The consumer comes before the queue's name, so that a name without
-        a consumer tells of a drop."""
+        """The consumer's tables need not exist yet. The queue's name is marked as a handler's only after the consumer
+        exists, so that the mark without a consumer tells of a drop."""
         if since := max(since, self._absent_ts):
             since = max(since, self._store.feed_start()[1])  # after a quiet time, the last commit soon is too old
         name, tables = self._handler.name, self._handler.tables
-        was_dropped = self._handler.is_handler(session) and self._handler.position(session) is None
+        is_marked = self._handler.is_handler(session)
+        was_dropped = is_marked and self._handler.position(session) is None
+        if not is_marked:  # this commit also gives the new consumer a position that is not too old
+            self._handler.define(session, is_handler=False)
+        stored_changes.define_view(session)
         create = partial(
             positions.create, session, name=name, tables=tables, subscribed=positions.subscribed_names(tables)
         )
@@ -161,7 +165,6 @@ class Delivery(Worker):
             log.error("the handler %s begins anew and misses earlier changes: its consumer has been dropped", name)
         self._absent_ts = 0
         self._handler.define(session, is_handler=True)
-        stored_changes.define_view(session)
 
     def _take_lock(self, session: ProgramSession) -> bool:
         """Also takes the lock against a drop of the consumer, unless that is lost: then a drop is the only way on."""
