@@ -87,7 +87,8 @@ def test_each_save_is_served_and_a_wrong_one_is_shown(dev: Dev) -> None:
     dev.save("migrations/0002.sql", "ALTER TABLE product ADD cost int")
     dev.served()
     assert dev.post("{ product { stock cost } }") == {"data": {"product": [{"stock": 8, "cost": None}]}}
-    eventually(lambda: "cost: Int" in (dev.folder / "schema.graphql").read_text())
+    schema = dev.folder / "schema.graphql"  # written after a server is ready, and the earlier ones may have ended first
+    eventually(lambda: schema.exists() and "cost: Int" in schema.read_text())
     dev.process.send_signal(signal.SIGTERM)
     assert "Traceback" not in dev.process.communicate(timeout=PATIENCE_S)[0] and dev.process.returncode == 0
 
