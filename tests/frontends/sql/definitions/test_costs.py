@@ -21,6 +21,7 @@ from phantomdb.query.indexes.layout import IndexLayout
 from phantomdb.query.tables import work
 from phantomdb.query.tables.constraints import Reference
 from phantomdb.query.tables.layout import TableLayout
+from phantomdb.query.tables.reader import TableReader
 from phantomdb.query.tables.rows import RowTransaction
 from phantomdb.query.tables.work import reading
 from tests.support.blocks import outside
@@ -251,7 +252,7 @@ def test_what_no_row_can_break_or_notice_reads_none(
 )
 def test_python_decodes_no_row(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, statement: str) -> None:
     db.sql(FILLED)
-    decoded = calls_of(monkeypatch, TableLayout, "decode")
+    decoded = calls_of(monkeypatch, TableReader, "decode")
     db.sql(statement)
     assert not decoded
 
