@@ -276,10 +276,11 @@ class Background:
                 self._seen.popleft()
             seen_s, old_ts = self._seen[0]
         old_ts = old_ts if seen_s <= now - retention_s else 0
+        read_ts = self.engine.visible_timestamp  # a consumer that begins after the next line is not among its positions
         kept = self._kept_positions(sorted([*self.consumer_positions(), *self._earlier_positions]))
         tables = list(self.store.tree.tables()) if kept else []
         kept_ts = self._kept_versions.oldest(kept, tables, self.options.consumer_lag_bytes)
-        kept_ts = limits.MAX_U64 if kept_ts is None else kept_ts
+        kept_ts = read_ts if kept_ts is None else min(kept_ts, read_ts)
         return self.control.collectable(round(retention_s * 1000), old_ts, self._now_ms(), kept_ts)
 
     def consumer_positions(self) -> list[int]:

@@ -448,3 +448,21 @@ def test_a_subscription_ends_when_another_adds_a_table(db: phantomdb.Database) -
         with pytest.raises(errors.InvalidParameterValue, match="also follows other"):
             next(narrow)
         assert [change.table.name for change in next(wide).changes] == ["other"]
+
+
+@pytest.mark.own_store(reason="it steps into a flush")
+def test_a_consumer_that_begins_during_a_flush_is_not_given_up(db: phantomdb.Database, monkeypatch) -> None:
+    background, begun = db.store.background, []
+    read_positions = background.consumer_positions
+
+    def begin_after_the_read() -> list[int]:
+        positions = read_positions()
+        if not begun:
+            begun.append(True)
+            db.sql("SELECT pg_create_consumer('mailer')")
+        return positions
+
+    monkeypatch.setattr(background, "consumer_positions", begin_after_the_read)
+    background._collectable()
+    db.sql("INSERT INTO item VALUES (1, 'new')")
+    assert pending(db) == [(None, (1, "new"))]
