@@ -133,9 +133,8 @@ class Delivery(Worker):
         self._batches: ConsumerStream[Result] | None = None
         self._has_parked = True  # as far as the last look at the queue has shown
         self._look_s = 0.0  # when the next one is due
-        self._lost_at: tuple[object, int | None] | None = (
-            None  # the term and the position from which the consumer cannot go on
-        )
+        # The term and the position from which the consumer cannot go on.
+        self._lost_at: tuple[object, int | None] | None = None
 
     def stop(self) -> None:
         """Also ends the wait for a batch, which each test with a copy would else sit out."""
