@@ -47,8 +47,8 @@ def _empty(files: FileSystem, folder: str) -> None:
 
 
 class OutgoingCheckpoints:
-    """Implements cluster.checkpoints.CheckpointSource. Creating a checkpoint takes a while and waits for a majority, so
-    a thread does it. Until then checkpoint() returns None, and the receiver asks again."""
+    """Implements cluster.checkpoints.CheckpointSource. Creating a checkpoint takes a while, so a thread does it.
+    Until then checkpoint() returns None, and the receiver asks again."""
 
     def __init__(self, log: StoreLog) -> None:
         self._log, store = log, log.store
@@ -92,7 +92,7 @@ class OutgoingCheckpoints:
                 time.sleep(LOOK_S)
             with self._store.use():  # otherwise the links would keep deleted tables on disk
                 _empty(self._files, self._folder)
-        except PhantomError:  # closed, full or no majority: the next call retries
+        except PhantomError:  # closed or full: the next call retries
             return
 
     def _copy(self) -> Checkpoint:

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 from phantomdb.cluster.groups import reconciler
 from phantomdb.cluster.groups.map import Group, GroupMap
 from phantomdb.cluster.members import node_of
-from phantomdb.core.errors import CommitUnknown, DatabaseClosed
+from phantomdb.core.errors import DatabaseClosed
 from phantomdb.core.storage.sharding.splits import (
     HashSlotsChanged,
     Split,
@@ -70,7 +70,7 @@ class Splits:
         if replica is None:
             self._last.pop(group.number, None)
             return
-        with suppress(DatabaseClosed, CommitUnknown):  # a checkpoint replaces the store, or the group has no majority
+        with suppress(DatabaseClosed):  # a checkpoint replaces the store
             self._last[group.number] = split = committed_split(replica.store, group.number)
             if group.is_new and group.leader == self._node.number and self._has_majority(group):
                 replica.call(reconciler.campaign_first)

@@ -27,7 +27,6 @@ from phantomdb.core._ext.storage.engine import COMPACT, FLUSH, LOG, STOP
 from phantomdb.core._ext.storage.tree import Cancel, CompactionCancelled, RateLimiter, hand_over, write_tables
 from phantomdb.core._ext.support import CORRUPTION, IO_ERROR, NO_MEMORY, NO_SPACE
 from phantomdb.core.errors import (
-    CommitUnknown,
     CorruptionError,
     DatabaseClosed,
     DiskFull,
@@ -46,6 +45,7 @@ from phantomdb.core.support import clock
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.memtable import MemtableHandle
+    from phantomdb.core._ext.storage.replicas import Replica
     from phantomdb.core._ext.storage.sstable import TableHandle
     from phantomdb.core._ext.storage.tree import CompactionResult
     from phantomdb.core.storage.options import Options
@@ -64,7 +64,7 @@ FULL_FLUSH_S = 2.0  # the same on a full disk
 QUIET_S = 20.0  # a store that has flushed nothing for so long has time for compactions that no writer needs
 NO_PARTITION = 0xFFFFFFFF
 WHOLE_TABLE_BYTES = 1 << 40  # a flush makes one table
-MAJORITY_WAIT_MS = 30_000  # how long a replicated copy waits for the commits before it
+MAJORITY_WAIT_MS = 1000  # how long a replica's cut waits for the entries before it; see _cut_committed
 
 
 def _status_of(error: BaseException) -> int:
@@ -387,12 +387,23 @@ class Background:
     def cut(self) -> Iterator[None]:
         """Inside the block, the tables hold every commit made before it and none made later."""
         with self._flush_mutex:
-            until_ts = self.control.cut_memtables()
-            if self.store.replica is not None and not self.control.wait_until_decided(until_ts, MAJORITY_WAIT_MS):
-                raise CommitUnknown
+            replica = self.store.replica
+            until_ts = self.control.cut_memtables() if replica is None else self._cut_committed(replica)
             for partition in range(self.store.manifest.partitions):
                 self._flush_memtables(partition, self.control.immutable_memtables(partition, until_ts))
             yield
+
+    def _cut_committed(self, replica: Replica) -> int:
+        """Ends the memtables of all partitions at one committed entry, and returns its timestamp.
+
+        The newest entries usually have their majority within moments. If not, the memtables are copied to leave those
+        entries out: the majority may need the very replica that waits for this checkpoint."""
+        while True:
+            cuts, until_ts = replica.cuts, self.control.cut_memtables()
+            if not self.control.wait_until_decided(until_ts, MAJORITY_WAIT_MS):
+                until_ts = min(until_ts, replica.set_apart_uncommitted())
+            if replica.cuts == cuts:  # else another leader's entries before `until_ts` may be in the active memtables
+                return max(until_ts, 1)  # 0 would mean all
 
     def flush_last(self) -> bool:
         """Called by close(), after stop(). True if tables hold every write, so the log may be removed."""

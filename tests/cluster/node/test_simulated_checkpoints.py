@@ -59,7 +59,6 @@ def test_a_transfer_survives_a_crash(scene: Script, group: int, is_sender: bool)
     assert scene.installed == [(3, group)]
 
 
-@pytest.mark.xfail(reason="a checkpoint waits for a majority, which waits for the checkpoint", strict=True)
 @pytest.mark.parametrize(("group", "lost"), [(ROOT, (4, 5)), (A, (1,))])
 def test_a_node_that_the_majority_needs_gets_a_checkpoint(scene: Script, group: int, lost: tuple[int, ...]) -> None:
     leave_behind(scene, group)
@@ -70,7 +69,8 @@ def test_a_node_that_the_majority_needs_gets_a_checkpoint(scene: Script, group: 
     scene.start_change([], [R1 if group == ROOT else A1], node=2)
     scene.wait(0.1)
     scene.machines[3].start()
-    scene.until(lambda: (3, group) in scene.installed, 45)
+    scene.until(lambda: (3, group) in scene.installed, 10)
+    scene.change([], [R2 if group == ROOT else A2], node=2)
 
 
 def test_idle_replicas_drop_their_logs_so_that_a_new_one_gets_a_checkpoint() -> None:

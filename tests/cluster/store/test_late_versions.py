@@ -14,6 +14,7 @@ import pytest
 from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core._ext.storage.sharding import TIMESTAMP_RANGE, decode, encode, encode_range
 from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.storage import background
 from phantomdb.core.storage.sharding.messages import IS_SORTED, Part, Read, decode_page, encode_request
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import MustWait, NeedsGrant
@@ -118,6 +119,14 @@ class Group:
                 assert dict(snapshot.scan()) == dict(snapshot.scan(reverse=True)) == expected
                 assert snapshot.multi_get(written) == [expected.get(key) for key in written]
 
+    def copy(self, node: Node) -> Node:
+        """A new node, from a checkpoint of `node`."""
+        node.db.checkpoint(path := f"/copy{len(node.disk_files.list_dir('/'))}")
+        disk = node.disk.crash_image("kept")
+        disk.rename("/db", "/old")
+        disk.rename(path, "/db")
+        return self.keep(Node(disk, **node.options))
+
     def read(self, moment: int) -> dict[bytes, bytes | None]:
         rows, _ = decode_page(self.participant.read(encode_request(Read.PAGE, 0, moment, 10**6, ALL), True))
         return {key[1:]: value for key, value, _ in decode(rows)}
@@ -127,6 +136,11 @@ class Group:
 def stack() -> Iterator[ExitStack]:
     with ExitStack() as made:
         yield made
+
+
+@pytest.fixture(autouse=True)
+def _no_wait_for_a_majority(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(background, "MAJORITY_WAIT_MS", 0)
 
 
 def put(key: str, value: str) -> Write:
@@ -217,16 +231,34 @@ def test_a_checkpoint_has_late_versions_and_what_is_prepared(stack: ExitStack) -
     group.commit(put("c", "3"))
     group.finish_piece(b"1", first)
     group.replicate()
-    group.leader.db.checkpoint("/copy")
-    disk = group.leader.disk.crash_image("kept")
-    disk.rename("/db", "/old")
-    disk.rename("/copy", "/db")
-    group.nodes = [group.keep(Node(disk, **group.leader.options))]
+    group.nodes = [group.copy(group.leader)]
     group.elect(group.nodes[0])
     assert list(group.participant.prepared) == [b"2"]
     group.finish_piece(b"2", second)
     group.replicate()
     group.check(group.leader)
+
+
+def test_a_checkpoint_without_a_majority_ends_at_the_last_committed_entry(stack: ExitStack) -> None:
+    group = Group(stack)
+    group.commit(put("a", "old"), put("m", "gone"), put("z", "old"))
+    decided = group.prepare_in_pieces(b"1", [(b"tm", None, b"tn")], [put("a", "new")], [put("z", "new" * 900)])
+    group.commit(put("other", "later"))
+    for _ in range(2):
+        group.finish_piece(b"1", decided)
+    group.replicate()
+    committed = group.leader.log.last
+    group.finish_piece(b"1", decided)
+    group.commit(put("other", "uncommitted"), (b"tb", None, b"tc"))
+    copy = group.copy(group.leader)
+    assert copy.log.last == committed
+    assert group.expected(copy, committed) == {b"a": b"new", b"z": b"old", b"other": b"later"}
+    group.check(copy)
+    group.nodes.append(copy)
+    group.replicate()
+    for node in group.nodes:
+        group.check(node)
+        node.db.verify()
 
 
 def walk(stack: ExitStack, seed: int, steps: int) -> None:
@@ -260,6 +292,14 @@ def walk(stack: ExitStack, seed: int, steps: int) -> None:
                 group.finish_piece(name, decided.get(name, 0))
             elif action < 0.78:
                 group.replicate()
+            elif action < 0.82:
+                copy = group.copy(node)
+                assert copy.log.last <= node.log.replica.committed
+                assert not [
+                    index for index, _, _ in group.history if copy.log.last < index <= node.log.replica.committed
+                ]
+                group.check(copy, [0])
+                copy.db.verify()
             elif action < 0.87:
                 node.db.store.background.flush()
             elif action < 0.9:

@@ -57,7 +57,7 @@ def with_elections(seed: int) -> TransactionSimulation:
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("runs", [4, pytest.param(20, marks=pytest.mark.long)])
+@pytest.mark.parametrize("runs", [4, pytest.param(30, marks=pytest.mark.long)])
 def test_checkpoints_give_lagging_nodes_what_was_committed(runs: int) -> None:
     assert sum(with_lagging_nodes(seed).run().checkpoints for seed in range(runs)) >= runs
 

@@ -68,6 +68,9 @@ class Replica:
     def read(self, after: int, until: int, bytes_max: int) -> tuple[bytes, int] | None:
         """The entries in (after, until] without marks, and the index of the last one: as many as fit bytes_max, but at
         least one. None: they, or one of their values, are no longer available."""
+    def set_apart_uncommitted(self) -> int:
+        """Moves the uncommitted entries of immutable memtables into memtables of their own, so that the others can be
+        flushed. Returns the newest committed timestamp. Any thread may call it that keeps flushes from running."""
     def kept_segment(self, segment: int, bytes_kept: int) -> int:
         """`segment`, or an earlier one, so that about `bytes_kept` of the log remain for nodes that lag."""
     def last_before(self, segment: int) -> int:

@@ -5,9 +5,9 @@
     follower     append() writes log and memtables, invisibly, as recovery does; commit() advances one number
     cut()        removes entries that never had a majority, from the end of the log and from the memtables
 
-One thread makes all these calls, except sync(), which waits for the disk and belongs in another thread. cut(), which is
-rare, and append() of values for the value log also wait for the disk. The engine treats marks as opaque bytes; only
-consensus interprets them.
+One thread makes all these calls, except sync(), which waits for the disk and belongs in another thread, and
+set_apart_uncommitted(). cut(), which is rare, and append() of values for the value log also wait for the disk. The
+engine treats marks as opaque bytes; only consensus interprets them.
 """
 from collections import deque
 
@@ -446,6 +446,21 @@ cdef class Replica:
             return PyBytes_FromStringAndSize(out.data, out.size), last
         finally:
             heap_free(&out)
+
+    def set_apart_uncommitted(self):
+        """Moves the uncommitted entries of immutable memtables into memtables of their own, so that the others can be
+        flushed. Returns the newest committed timestamp. Any thread may call it that keeps flushes from running."""
+        cdef Engine engine = self.engine
+        cdef uint64_t committed
+        cdef int status
+        with nogil:
+            mutex_lock(&engine.commit_mutex)
+            committed = load_u64(&engine.visible_ts)
+            status = set_apart(engine, committed)
+            mutex_unlock(&engine.commit_mutex)
+        if status < 0:
+            raise_status(status)
+        return committed
 
     def kept_segment(self, uint64_t segment, uint64_t bytes_kept):
         """`segment`, or an earlier one, so that about `bytes_kept` of the log remain for nodes that lag."""

@@ -1,1 +1,1 @@
-"""Removes uncommitted entries from the memtables. No Python names: replication.pyx calls it from C."""
+"""Cuts the memtables at a position of the log. No Python names: replication.pyx calls it from C."""
