@@ -6,6 +6,9 @@
 A connection is closed if it sends a request's head too slowly or without end, or does not read its answers; uvicorn
 only limits the time between two requests. Idle connections make room for new ones. We stand before and behind uvicorn's
 protocol, and speak only asyncio's interface and ASGI with it, so that any version of uvicorn will do.
+
+An *inner* connection comes from another process of this server (relay.py), which has counted its client's connection.
+The first header of each request on it says who that client is.
 """
 
 from __future__ import annotations
@@ -13,9 +16,10 @@ from __future__ import annotations
 import asyncio
 import time
 from contextvars import ContextVar
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, cast
 
+import msgspec
 import uvicorn
 from starlette.responses import PlainTextResponse
 
@@ -60,17 +64,31 @@ def http_config(app: ASGIApp, admission: Admission, tls: ssl.SSLContext | None =
     )
     config.load()
     config.ssl = tls
-    inner_class = config.http_protocol_class
+    uvicorns_class = config.http_protocol_class
 
-    def protocol(**arguments: object) -> TimedHttpProtocol:
-        return TimedHttpProtocol(inner_class(**arguments), connections)
+    def protocol(*, is_inner: bool = False, **arguments: object) -> TimedHttpProtocol:
+        return TimedHttpProtocol(uvicorns_class(**arguments), connections, is_inner=is_inner)
 
     config.http_protocol_class = cast("type[asyncio.Protocol]", protocol)
     return config
 
 
+def origin_header(scope: Scope) -> tuple[bytes, bytes]:
+    """The first header of a request on an inner connection."""
+    origin = scope["scheme"], scope["client"], scope["server"], scope["state"]["connection"].is_own_user
+    return b"phantomdb-origin", msgspec.json.encode(origin)
+
+
 class HttpServer(uvicorn.Server):
     """uvicorn's server, for a configuration of `http_config`."""
+
+    async def accept_inner(self, listener: socket.socket) -> None:
+        """After startup(), which would give this Unix socket the TLS of all others."""
+        made = cast("Callable[..., asyncio.Protocol]", self.config.http_protocol_class)
+        protocol = partial(
+            made, is_inner=True, config=self.config, server_state=self.server_state, app_state=self.lifespan.state
+        )
+        self.servers.append(await asyncio.get_running_loop().create_unix_server(protocol, sock=listener))
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Close the event streams first, since they never end by themselves; their clients reconnect."""
@@ -103,7 +121,7 @@ class HttpConnections:
 
     def __call__(self, scope: Scope, receive: Receive, send: Send) -> Awaitable[None]:
         if scope["type"] == "http":
-            return self._request(scope, receive, send)
+            return (self._inner_request if _connection.get().is_inner else self._request)(scope, receive, send)
         return (self._websocket if scope["type"] == "websocket" else self._app)(scope, receive, send)
 
     async def _websocket(self, scope: Scope, receive: Receive, send: Send) -> None:
@@ -112,6 +130,13 @@ class HttpConnections:
             await self._app(scope, receive, send)
         finally:
             self._websockets -= 1
+
+    def _inner_request(self, scope: Scope, receive: Receive, send: Send) -> Awaitable[None]:
+        connection = _connection.get()
+        scheme, client, server, connection.is_own_user = msgspec.json.decode(scope["headers"].pop(0)[1])
+        scope.update(scheme=scheme, client=client and tuple(client), server=server and tuple(server))
+        connection.begin_request(scope)
+        return self._app(scope, receive, send)
 
     async def _request(self, scope: Scope, receive: Receive, send: Send) -> None:
         app = PlainTextResponse("Service Unavailable", 503, {"connection": "close"}) if self._is_full else self._app
@@ -156,8 +181,8 @@ class TimedHttpProtocol(asyncio.Protocol):
     transport: asyncio.Transport
     output: CorkedTransport
 
-    def __init__(self, inner: asyncio.Protocol, connections: HttpConnections) -> None:
-        self._inner, self._connections = inner, connections
+    def __init__(self, uvicorns: asyncio.Protocol, connections: HttpConnections, *, is_inner: bool) -> None:
+        self._uvicorns, self._connections, self.is_inner = uvicorns, connections, is_inner
         self._heads = RequestHeads()
         self._head_timer: asyncio.TimerHandle | None = None
         self._read_timer: asyncio.TimerHandle | None = None
@@ -202,15 +227,16 @@ class TimedHttpProtocol(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
         self.output = CorkedTransport(self.transport)
-        self._inner.connection_made(cast(asyncio.Transport, self.output))
-        self._connections.add(self)
+        self._uvicorns.connection_made(cast(asyncio.Transport, self.output))
+        if not self.is_inner:
+            self._connections.add(self)
         self._head_timer = self._timer(self.head_timeout_s)
 
     def data_received(self, data: bytes) -> None:
         if data := self._heads.pass_on(data):
             token = _connection.set(self)
             try:
-                self._inner.data_received(data)
+                self._uvicorns.data_received(data)
             finally:
                 _connection.reset(token)
         if self.transport.get_protocol() is not self:  # a WebSocket's protocol has taken over
@@ -223,19 +249,19 @@ class TimedHttpProtocol(asyncio.Protocol):
             self._head_timer = self._timer(self.head_timeout_s)
 
     def eof_received(self) -> bool | None:
-        return self._inner.eof_received()
+        return self._uvicorns.eof_received()
 
     def pause_writing(self) -> None:
-        self._inner.pause_writing()
+        self._uvicorns.pause_writing()
         self._read_timer = self._timer(self.read_timeout_s)
 
     def resume_writing(self) -> None:
-        self._inner.resume_writing()
+        self._uvicorns.resume_writing()
         self._stop_read_timer()
 
     def connection_lost(self, error: Exception | None) -> None:
         self._forget()
-        self._inner.connection_lost(error)
+        self._uvicorns.connection_lost(error)
 
     # ---- timers ----------------------------------------------------------------------------------
 

@@ -30,6 +30,8 @@ from phantomdb.core.errors import InvalidArgument, PhantomError
 from phantomdb.server.apps import NOT_STARTED
 from phantomdb.server.cluster.served import RemovedWhileRunning
 from phantomdb.server.connections import HttpServer
+from phantomdb.server.node.shared import listening
+from phantomdb.server.workers.siblings import Siblings
 
 GRACE_S = 5.0  # for the database to close after the last request
 LAST_REQUESTS_S = 1  # of the timeout, which a hand-over leaves to running requests
@@ -155,13 +157,18 @@ class Ending:
 
 class Server(HttpServer):
     """uvicorn's server with a deadline for its shutdown. After a signal it first calls `leave` with a monotonic
-    deadline, in a thread, and serves on until that returns."""
+    deadline, in a thread, and serves on until that returns. It calls `ready` once its `siblings` can reach it."""
 
     def __init__(
-        self, config: uvicorn.Config, ending: Ending, leave: Callable[[float], object] = lambda _deadline: None
+        self,
+        config: uvicorn.Config,
+        ending: Ending,
+        leave: Callable[[float], object] = lambda _deadline: None,
+        siblings: Siblings | None = None,
+        ready: Callable[[], object] = lambda: None,
     ) -> None:
         super().__init__(config)
-        self._ending, self._leave = ending, leave
+        self._ending, self._leave, self._siblings, self._ready = ending, leave, siblings, ready
 
     def stop(self) -> None:
         """Asks the server to end. Any thread may call this."""
@@ -177,6 +184,9 @@ class Server(HttpServer):
         finally:
             if self.lifespan.should_exit:  # only an App's part of the lifespan can fail
                 self._ending.fail(InvalidArgument(NOT_STARTED))
+        if self.started and self._siblings is not None:
+            await self.accept_inner(listening(self._siblings.socket_of(self._siblings.own_number)))
+            self._ready()
 
     async def main_loop(self) -> None:
         """A signal that came before uvicorn installed its handlers may have been lost: Python ignores what a handler

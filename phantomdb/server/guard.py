@@ -8,6 +8,8 @@ An ASGI middleware. It leaves in the scope's state
     ticket      of a user, once a route has admitted the request (users/tickets.py)
     error       a route's code for the log, if the request has failed although its status says otherwise
 
+A request that the relay marks as `is_counted_elsewhere` is counted and logged by the process that answers it.
+
 A node of a cluster notes two things in headers, for the case that it passes the request on to another node: the address
 of the client, by which anonymous callers are limited, and what it offers to users (users/exposure.py). Both are signed
 with the cluster's secret.
@@ -73,8 +75,9 @@ class Guard:
             TRACE_PARENT.set(headers.get("traceparent", ""))
         if service.host is not None and service.host.member is not None:
             address, exposure = self._address(scope, headers, address), self._exposure(scope, headers, exposure)
+        state["traits"] = self._declarations.of(scope)
         caller = DatabaseClosed() if service.is_closing else await service.callers.of(address, headers, scope)
-        state["caller"], state["traits"] = caller, self._declarations.of(scope)
+        state["caller"] = caller
         EXPOSURE.set(exposure)
         if scope["type"] != "http":
             await self._app(scope, receive, send)
@@ -99,7 +102,8 @@ class Guard:
                 ticket.close()
             if place is not None:
                 place.release()
-            self._count(scope, caller, exchange.status, time.perf_counter() - started)
+            if not state.get("is_counted_elsewhere"):
+                self._count(scope, caller, exchange.status, time.perf_counter() - started)
 
     def _count(self, scope: Scope, caller: Caller | PhantomError, status: int, duration_s: float) -> None:
         """Counts a request that has ended. It is logged if it has failed or was slow, as those of all protocols are."""

@@ -33,11 +33,11 @@ from phantomdb.server.app_routes import AppRoutes
 from phantomdb.server.apps import routes_of
 from phantomdb.server.backups import operations as backup
 from phantomdb.server.cluster import operations as cluster
-from phantomdb.server.cluster.relay import Relay
 from phantomdb.server.graphql import http as graphql_http
 from phantomdb.server.guard import Guard
 from phantomdb.server.lifetime import Lifetime
 from phantomdb.server.options import ServerOptions
+from phantomdb.server.relay import Relay
 from phantomdb.server.requests.idempotency import REPLAYED, Idempotency
 from phantomdb.server.routes import (
     access,
@@ -171,7 +171,6 @@ def application_of(
     )
     lifetime = Lifetime(service, listeners, tls, is_embedded=is_embedded)  # last: nothing fails after it
     app.state.service, app.state.backups, app.state.lifetime = service, lifetime.backups, lifetime
-    app.state.declarations = DECLARATIONS
     return app
 
 

@@ -17,8 +17,8 @@ from phantomdb.query.roles import Role
 from phantomdb.query.sessions.implicit import run_until_committed
 from phantomdb.query.sessions.session import Session
 from phantomdb.server.admission.authentication import Caller
-from phantomdb.server.cluster.relay import PAUSE_S, SEARCH_S
 from phantomdb.server.cluster.succession import term_of
+from phantomdb.server.relay import PAUSE_S, SEARCH_S
 from phantomdb.server.requests.execution import MAX_STALENESS_S, TERM
 from phantomdb.server.requests.idempotency import RECEIPT
 

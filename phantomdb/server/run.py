@@ -207,7 +207,10 @@ def serve(
                 if supervisor is None:
                     server = Server(http_config(app, admission, tls), ending, database_host.leave)
                 else:
-                    server = Server(http_config(supervisor.serving(app), admission), ending, supervisor.leave)
+                    dispatch = partial(supervisor.dispatch, app.state.service)
+                    server = Server(
+                        http_config(app, admission), ending, supervisor.leave, database_host.siblings, dispatch
+                    )
                 database_host.stop_with(server.stop, moves)
                 if prepared is not None:
                     prepared(database)

@@ -102,7 +102,7 @@ class Service:
         self.results: Leases[Any] = Leases(admission.watchdog, call)  # that are read page by page (pages.py)
         self.subscription_count = 0  # of GraphQL, that are open
         self.is_closing = False
-        self.token_prefix = ""  # of transactions and pages: in a worker, its number (workers/forwarding.py)
+        self.token_prefix = ""  # of transactions and pages: in a worker, its number (relay.py)
         self.with_workers: Callable[[Iterable[Metric]], Iterable[Metric]] = lambda own: own  # adds their metrics
         self.host = host  # set if the server may join a cluster
 
@@ -165,7 +165,7 @@ class Service:
         if caller.user is None:
             return caller
         exposure = EXPOSURE.get()
-        if connection.scope["state"].get("admits_users") and exposure.has_path(route_of(connection.scope)):
+        if connection.scope["state"]["traits"].admits_users and exposure.has_path(route_of(connection.scope)):
             return caller
         if not caller.user.signer:
             raise Unauthorized("this route requires a key: Authorization: Bearer KEY")

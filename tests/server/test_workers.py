@@ -178,6 +178,27 @@ def test_the_metrics_count_the_requests_of_all_workers(server: Served) -> None:
     assert server.metric("phantomdb_workers ") == 2
 
 
+def test_a_forwarded_request_is_counted_once(server: Served) -> None:
+    def requests() -> float:
+        return server.metric('phantomdb_requests_total{method="DELETE"')
+
+    with server.http() as first, server.http() as second:
+        inside, before = {"phantom-transaction": first.post("/transactions").json()["transaction"]}, requests()
+        for client in (first, second):
+            assert client.delete("/health", headers=inside).status_code == 405
+        until(lambda: requests() >= before + 2)
+        assert requests() == before + 2
+        first.post(f"/transactions/{inside['phantom-transaction']}/rollback")
+
+
+def test_the_owner_judges_a_forwarded_request_by_its_client(server: Served) -> None:
+    with server.http() as client:
+        assert client.get("/metrics", headers={"phantomdb-origin": "nonsense"}).status_code == 200
+        for headers in ({"host": "example.com"}, {"x-forwarded-for": "192.0.2.1"}, {"phantomdb-stranger": "1"}):
+            assert client.get("/metrics", headers=headers).status_code in (401, 403)
+            assert client.get("/ready", headers=headers).status_code == 200
+
+
 def test_programs_of_the_machine_reach_the_same_database(server: Served) -> None:
     with phantomdb.connect(server.folder) as plain, phantomdb.connect(server.folder, attach=True) as attached:
         plain.sql("UPDATE t SET v = 3 WHERE k = 3")

@@ -472,7 +472,7 @@ MUTATIONS = {
     # the server's limits
     "a body is read before its request is admitted": Mutation(
         "server/routes/operations.py",
-        "if operation.admits_users or method in readers:",
+        "if operation.traits.admits_users or method in readers:",
         "if False:",
         "tests/server/test_budgets.py::test_a_refused_caller_is_answered_before_the_body_comes",
     ),

@@ -10,7 +10,7 @@ server_of_node.py what the node's control (cluster/control/) needs of the server
 options.py        the options that belong to the data, the same on all nodes
 comparison.py     finds a replica whose data differs, by digests (digest.py); rebuilding.py mends one of the root
 status.py         the cluster as one node sees it; metrics.py and operations.py show that over HTTP
-relay.py          forwards HTTP to the leader, and waits for none that has a successor (succession.py)
+succession.py     keeps ../relay.py from waiting for a leader that has a successor
 request_term.py   what becomes of a request whose term ends
 temporary.py      keeps temporary tables through a change of leader
 groups/           its part in the groups that hold sharded tables

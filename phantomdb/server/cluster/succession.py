@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Generic, TypeVar
 
 from phantomdb.core.errors import PhantomError
 
@@ -14,28 +15,40 @@ if TYPE_CHECKING:
     from phantomdb.server.cluster.view import MemberView
 
 LOOK_S, SLOW_LOOK_S = 0.05, 0.25
+T = TypeVar("T")
 
 
-class Succession:
-    """Time limits for requests that wait for another node. One task watches consensus for all waiters of an event
-    loop."""
+class _Limits(ABC, Generic[T]):
+    """The time limits of one event loop, each with what its expiry depends on. One task watches for all."""
 
     def __init__(self) -> None:
-        self._limits: dict[asyncio.Timeout, tuple[int, float]] = {}  # (term, grace)
+        self._limits: dict[asyncio.Timeout, T] = {}
         self._task: asyncio.Task[None] | None = None
 
     @asynccontextmanager
-    async def limit(self, member: MemberView, term: int, grace_s: float) -> AsyncIterator[None]:
-        """Raises TimeoutError in the block `grace_s` after a later term of consensus has begun, or after this node has
-        stopped expecting a leader. The grace lets a leader that is alive give its own answer."""
+    async def limit(self, member: MemberView, condition: T) -> AsyncIterator[None]:
+        """Raises TimeoutError in the block."""
         async with asyncio.timeout(None) as limit:
-            self._limits[limit] = term, grace_s
+            self._limits[limit] = condition
             if self._task is None or self._task.done():
                 self._task = asyncio.create_task(self._watch(member))
             try:
                 yield
             finally:
                 self._limits.pop(limit, None)
+
+    @abstractmethod
+    async def _watch(self, member: MemberView) -> None: ...
+
+    async def close(self) -> None:
+        if self._task is not None:
+            self._task.cancel()
+            await asyncio.wait((self._task,))
+
+
+class Succession(_Limits[tuple[int, float]]):
+    """For requests that wait for another node, by term of consensus and grace. A limit expires that many seconds after
+    a later term has begun, or this node has stopped expecting a leader. So a leader that is alive can still answer."""
 
     async def _watch(self, member: MemberView) -> None:
         checked = None  # what all limits were last compared with
@@ -50,29 +63,11 @@ class Succession:
                     del self._limits[limit]
                     limit.reschedule(asyncio.get_running_loop().time() + grace_s)
 
-    async def close(self) -> None:
-        await _cancel(self._task)
 
-
-class Subscribers:
-    """Time limits for the WebSockets and event streams that this node answers itself. They expire when their clients
-    might wait in vain: the node has a fault, finds no leader, or has stopped being it. One task watches for all."""
-
-    def __init__(self) -> None:
-        self._limits: dict[asyncio.Timeout, tuple[Term, Callable[[], bool]]] = {}
-        self._task: asyncio.Task[None] | None = None
-
-    @asynccontextmanager
-    async def limit(self, member: MemberView, term: Term, is_endless: Callable[[], bool]) -> AsyncIterator[None]:
-        """Raises TimeoutError in the block only while `is_endless()`; other requests end by themselves."""
-        async with asyncio.timeout(None) as limit:
-            self._limits[limit] = term, is_endless
-            if self._task is None or self._task.done():
-                self._task = asyncio.create_task(self._watch(member))
-            try:
-                yield
-            finally:
-                self._limits.pop(limit, None)
+class Subscribers(_Limits[tuple["Term", Callable[[], bool]]]):
+    """For the requests that this node answers itself, by their term and whether they are endless by now, as WebSockets
+    and event streams are. Only these expire, when their clients might wait in vain: the node has a fault, finds no
+    leader, or has stopped being it."""
 
     async def _watch(self, member: MemberView) -> None:
         while self._limits:
@@ -86,9 +81,6 @@ class Subscribers:
                     del self._limits[limit]
                     limit.reschedule(0)
 
-    async def close(self) -> None:
-        await _cancel(self._task)
-
 
 async def term_of(member: MemberView) -> Term:
     """Waits for an election. Raises NotLeader."""
@@ -96,9 +88,3 @@ async def term_of(member: MemberView) -> Term:
     while term is None or term.is_over:
         term = await asyncio.to_thread(member.require)
     return term
-
-
-async def _cancel(task: asyncio.Task[None] | None) -> None:
-    if task is not None:
-        task.cancel()
-        await asyncio.wait((task,))

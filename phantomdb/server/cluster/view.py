@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from phantomdb.embedded.database import Database
     from phantomdb.query.sessions.session import Session
     from phantomdb.server.cluster.temporary import TemporaryTables
+    from phantomdb.server.workers.siblings import Siblings
 
 
 class Demands(TypedDict, total=False):
@@ -54,6 +55,7 @@ class Host(Admitting):
     secrets: Path  # the folder of the key files
     certificate: Path | None  # the one for HTTPS
     member: MemberView | None  # None: it stands alone
+    siblings: Siblings | None = None  # if the server has workers
 
     @property
     @abstractmethod

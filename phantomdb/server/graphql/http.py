@@ -45,7 +45,10 @@ if TYPE_CHECKING:
     from phantomdb.server.service import Service
 
 PATH = "/graphql"
-DECLARED = ("GET", PATH, Traits("any", "reads")), ("POST", PATH, Traits("any", "changes"))
+DECLARED = (
+    ("GET", PATH, Traits("any", "reads", admits_users=True)),
+    ("POST", PATH, Traits("any", "changes", admits_users=True)),
+)
 LIST_MAX = 100  # requests in one batch
 JOINED_BYTES = 1 << 20  # the answers of a larger batch are sent one by one, to save a copy
 KEEP_ALIVE_S = 12.0  # of silence in an event stream; proxies close idle connections after 30 to 60
@@ -99,7 +102,7 @@ class GraphqlEndpoint:
         try:
             if media_type is None:
                 raise NotAcceptable
-            state["admits_users"], state["failed"] = True, _FAILED[media_type]  # for the errors of middleware
+            state["failed"] = _FAILED[media_type]  # for the errors of middleware
             caller = await service.admit(request)
             operation = await _posted(service, request, caller) if is_post else _in_url(request)
             if isinstance(operation, list):
@@ -174,7 +177,6 @@ class GraphqlEndpoint:
         return begun.json
 
     async def _connect(self, socket: WebSocket) -> None:
-        socket.state.admits_users = True
         await GraphqlSocket(self._service, self._requests, socket).serve()
 
 

@@ -113,12 +113,12 @@ class DatabasePaths:
         self._app = app
 
     def __call__(self, scope: Scope, receive: Receive, send: Send) -> Awaitable[None]:
-        target, scope = without_prefix(scope)
+        target, scope = _without_prefix(scope)
         TARGET.set(target)  # in any case: a request may inherit the context of the one before it
         return self._app(scope, receive, send)
 
 
-def without_prefix(scope: Scope) -> tuple[Target, Scope]:
+def _without_prefix(scope: Scope) -> tuple[Target, Scope]:
     if PREFIX in (path := scope.get("path", "")):
         root = scope.get("root_path", "")
         root = root if path.startswith(f"{root}/") else ""

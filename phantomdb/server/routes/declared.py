@@ -14,8 +14,8 @@ if TYPE_CHECKING:
 
 
 class Traits(NamedTuple):
-    """`node` answers in a cluster: the one that is asked, any that runs statements, the leader, or the leader if there
-    is one. `effect` is the most that a request does:
+    """`node` answers in a cluster: the one that is asked, any that runs statements, the leader, the leader if there is
+    one, or the holder of the lease that the path's `{token}` names. `effect` is the most that a request does:
 
         none         nothing that a second copy would not do alike
         reads        runs statements that only read, unless a view calls a function that writes
@@ -25,11 +25,13 @@ class Traits(NamedTuple):
         unknown      anything else
     """
 
-    node: Literal["asked", "any", "leader", "leader if any"] = "leader"
+    node: Literal["asked", "any", "leader", "leader if any", "holder"] = "leader"
     effect: Literal["none", "reads", "changes", "commits", "ends term", "unknown"] = "unknown"
     reads_nearest: bool = False  # a follower may answer it from its own data
     needs_owner: bool = False  # no worker can answer it
     takes_file: bool = False  # its body has the limits of files
+    admits_users: bool = False  # tokens, logins and anonymous callers may use it, not only keys
+    token: str = ""  # not declared: the `{token}` in the path of one request
 
     def is_idempotent(self, *, in_transaction: bool) -> bool:
         """Whether a request may be sent again when the process that had it is lost, and with it any transaction."""
@@ -60,10 +62,12 @@ class Declarations:
             path = path[len(root) :]
         if method == "HEAD":
             method = "GET"
-        return self._fixed.get((method, path)) or next(
-            (traits for other, pattern, traits in self._patterns if other == method and pattern.match(path)),
-            SAFE if method == "GET" else UNKNOWN,
-        )
+        if (fixed := self._fixed.get((method, path))) is not None:
+            return fixed
+        for other, pattern, traits in self._patterns:
+            if other == method and (match := pattern.match(path)):
+                return traits._replace(token=match["token"]) if "token" in pattern.groupindex else traits
+        return SAFE if method == "GET" else UNKNOWN
 
 
 def route_of(scope: Scope) -> str:

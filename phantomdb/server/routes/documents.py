@@ -427,4 +427,4 @@ _OPERATIONS = (
     ),
     *map(_method, METHODS),
 )
-OPERATIONS = tuple(replace(operation, admits_users=True) for operation in _OPERATIONS)
+OPERATIONS = tuple(replace(one, traits=one.traits._replace(admits_users=True)) for one in _OPERATIONS)

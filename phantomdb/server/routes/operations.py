@@ -44,7 +44,7 @@ class Call(Generic[B]):
 class HttpOperation:
     """`path_types`, `query`, `body` and `answer` are msgspec Structs, or None. `read` decodes the body instead of
     msgspec. `file_type` is the media type of a body that is a file, which the handler reads itself. `answer_types` are
-    the possible media types of the answer. `admits_users`: tokens and anonymous callers may use it, not only keys."""
+    the possible media types of the answer."""
 
     method: str
     path: str
@@ -59,7 +59,6 @@ class HttpOperation:
     answer: type | None = None
     answer_types: Sequence[str] = (JSON,)
     status: int = 200
-    admits_users: bool = False
 
 
 def routes(operations: Iterable[HttpOperation]) -> list[Route]:
@@ -84,8 +83,7 @@ def _endpoint(operations: dict[str, HttpOperation]) -> Callable[[Request], Await
     async def handle(request: Request) -> Response:
         method = "GET" if request.method == "HEAD" else request.method
         operation = operations[method]  # Starlette has refused all other methods
-        request.state.admits_users = operation.admits_users
-        if operation.admits_users or method in readers:
+        if operation.traits.admits_users or method in readers:
             await request.app.state.service.admit(request)
         path = _converted(request.path_params, operation.path_types, NotFound)
         query = _converted(dict(request.query_params), operation.query, Invalid)

@@ -197,9 +197,8 @@ OPERATIONS = (
         "/pages/{token}/{page}",
         get,
         "The next page of a result: what `next` says",
-        Traits(effect="none", reads_nearest=True),
+        Traits("holder", "none", reads_nearest=True, admits_users=True),
         path_types=PagePath,
         answer=dict,
-        admits_users=True,
     ),
 )

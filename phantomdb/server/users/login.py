@@ -35,7 +35,6 @@ if TYPE_CHECKING:
 
 LANGUAGE = "python"  # of the hook, as a statement
 THREADS = 16  # of their own, so that requests which nobody has admitted yet take none from the others
-_USERS_PATHS = "/graphql", "/collections", "/pages"
 WithContext = Callable[[Callable[["Context"], object]], object]  # calls a function in a transaction that only reads
 log = logging.getLogger("phantomdb.server")
 
@@ -53,8 +52,7 @@ class Login:
 
     async def caller(self, scope: Scope, address: str) -> Caller | PhantomError | None:
         """None: the hook knows no such user, or users do not get this route."""
-        path = scope["path"].removeprefix(scope.get("root_path", ""))
-        if not (path.startswith(_USERS_PATHS) or self.is_of_app(scope)):
+        if not (scope["state"]["traits"].admits_users or self.is_of_app(scope)):
             return None
         try:
             async with asyncio.timeout(self._timeout_s):

@@ -4,7 +4,7 @@
     supervisor.py  starts the workers, and replaces them   process.py     a server over an attached database
     dispatcher.py  accepts, and passes each socket on      passed.py      the sockets arrive as at a listener
 
-    forwarding.py  an HTTP request goes to the process that has its transaction or result
+    siblings.py    where ../relay.py finds the process that has a request's transaction or result
     node.py        the server's cluster, as a worker sees it
     allowances.py  the limits of each user, counted in the owner
     metrics.py     those of all processes, summed

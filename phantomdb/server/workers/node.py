@@ -39,6 +39,7 @@ from phantomdb.core.support import clock
 from phantomdb.server.cluster.server_of_node import open_work
 from phantomdb.server.cluster.temporary import TemporaryTables
 from phantomdb.server.cluster.view import Demands, Host, MemberView
+from phantomdb.server.workers.siblings import Siblings
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -170,6 +171,7 @@ class WorkerHost(Host):
     def __init__(self, database: AttachedDatabase, secrets: Path, certificate: Path | None) -> None:
         self.database, self.secrets, self.certificate = database, secrets, certificate
         self._link = database.attached_store.link
+        self.siblings = Siblings(database.attached_store.directory, database.attached_store.worker_number)
         self._has_asked = False  # the owner may hold its first clients back
         self.member = None if database.store.replica is None else WorkerMember(database)
 

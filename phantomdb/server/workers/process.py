@@ -34,7 +34,6 @@ from phantomdb.server.parts import application
 from phantomdb.server.requests.workers import Workers
 from phantomdb.server.warming import start_duckdb, warm_up
 from phantomdb.server.workers.allowances import SharedAllowances
-from phantomdb.server.workers.forwarding import Forwarding
 from phantomdb.server.workers.metrics import METRICS, samples_of
 from phantomdb.server.workers.node import WorkerHost
 from phantomdb.server.workers.passed import PassedConnections
@@ -95,11 +94,10 @@ def _serve(settings: Settings, options: ServerOptions, ending: Ending) -> None:
         service = app.state.service
         service.allowances, service.token_prefix = SharedAllowances(options, link), f"{store.worker_number}."
         link.handlers.serve(METRICS, lambda _: samples_of(service))
-        forwarding = Forwarding(app, store.directory, store.worker_number, partial(link.call, READY, True))
-        config = http_config(forwarding, admission, tls)
+        config = http_config(app, admission, tls)
         config.loop = "asyncio"  # uvloop would not call the listener's accept()
         ending.is_serving = True
-        Server(config, ending).run([http])
+        Server(config, ending, siblings=host.siblings, ready=partial(link.call, READY, True)).run([http])
 
 
 def _app_of(name: str, owners_version: str) -> ServedApp:

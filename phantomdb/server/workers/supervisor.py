@@ -24,17 +24,16 @@ from phantomdb.core.support import clock
 from phantomdb.server.ending import GRACE_S
 from phantomdb.server.workers.allowances import Ledger
 from phantomdb.server.workers.dispatcher import Dispatcher, Receiver
-from phantomdb.server.workers.forwarding import OWNER, Forwarding
 from phantomdb.server.workers.metrics import AllMetrics
 from phantomdb.server.workers.node import ServedNode
 from phantomdb.server.workers.settings import CANCEL, READY, Settings
+from phantomdb.server.workers.siblings import OWNER, Siblings
 
 if TYPE_CHECKING:
-    from starlette.applications import Starlette
-
     from phantomdb.attached.session import WorkerSession
     from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.options import ServerOptions
+    from phantomdb.server.service import Service
 
 RESTART_S, RESTART_MAX_S = 0.1, 10.0  # the pause before a new worker doubles while they end before they are ready
 QUIET_S = 4 * messages.REPORT_S  # without a report, after which a worker gets no connections while others take them
@@ -121,6 +120,7 @@ class Supervisor:
         app: tuple[str, str] | None = None,
     ) -> None:
         owner = owner_of(host.database, 1 if host.member is None else host.member.replica * NUMBERS_PER_NODE + 1)
+        host.siblings = Siblings(owner.directory, OWNER)
         self._host, self._node = host, ServedNode(host, owner)
         self._keys_file, self._has_had_keys = keys_file, False
         self._owner, self._grace_s = owner, options.shutdown_timeout_s + GRACE_S / 2
@@ -157,16 +157,11 @@ class Supervisor:
             self.close()
             raise
 
-    def serving(self, app: Starlette) -> Forwarding:
-        """Returns the owner's application, which answers what the workers forward. They get clients once it does."""
-        service = app.state.service
+    def dispatch(self, service: Service) -> None:
+        """Gives the workers clients, once the owner's service answers what they forward."""
         service.with_workers = self._metrics.summed
-
-        def dispatch() -> None:
-            self._dispatcher = Dispatcher(self._listeners, self._receivers)
-            service.admission.ports.add(self._dispatcher)
-
-        return Forwarding(app, self._owner.directory, OWNER, dispatch)
+        self._dispatcher = Dispatcher(self._listeners, self._receivers)
+        service.admission.ports.add(self._dispatcher)
 
     def leave(self, deadline: float) -> None:
         """Called before a planned stop, while the owner still answers the workers. They serve on until a node has

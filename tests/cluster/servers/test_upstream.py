@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from phantomdb.server.cluster.upstream import UNREAD_BYTES_MAX, Upstream, Upstreams
+from phantomdb.server.upstream import UNREAD_BYTES_MAX, Upstream, Upstreams
 from tests.support.certificates import certificate_in
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"

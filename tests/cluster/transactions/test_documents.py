@@ -15,10 +15,10 @@ import pytest
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.requests import Requests
-from phantomdb.server.cluster.relay import Relay
 from phantomdb.server.document_slots import hash_slot_in
 from phantomdb.server.node import receipts
 from phantomdb.server.node.mongo.gateway import Gateway
+from phantomdb.server.relay import Relay
 from tests.support.cluster.lock_clients import lead_root
 from tests.support.cluster.servers import eventually, spread
 from tests.support.cluster.sharded_nodes import Cluster

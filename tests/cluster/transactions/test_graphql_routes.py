@@ -11,7 +11,7 @@ import pytest
 
 from phantomdb.query.planning.routes import hash_slot_function
 from phantomdb.query.values import Kind
-from phantomdb.server.cluster import relay
+from phantomdb.server import relay
 from tests.support.cluster.servers import Nearby, eventually
 from tests.support.cluster.tenants import TABLES, http_of, sharded_nodes, tenants_at
 

@@ -18,7 +18,7 @@ from phantomdb.core.errors import GroupUnavailable, NotLeader
 from phantomdb.frontends.sql.routines import transactions
 from phantomdb.query.planning.routes import hash_slot_function
 from phantomdb.query.values import Kind
-from phantomdb.server.cluster import relay
+from phantomdb.server import relay
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.delivery import Delivery
 from phantomdb.server.parts import DECLARATIONS
@@ -148,7 +148,7 @@ def test_a_node_that_refuses_leaves_the_statement_to_the_first(
     cluster: tuple[list[Nearby], httpx.Client], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def as_an_older_node(self: relay.Relay, attempt: Any, *rest: Any) -> None:
-        attempt.mark = b"unknown"
+        attempt.mark = "unknown"
         await ask(self, attempt, *rest)
 
     (nodes, client), ask = cluster, relay.Relay._ask

@@ -1,15 +1,17 @@
-"""Every node answers HTTP: a request that needs the leader is forwarded, and the answer is returned unchanged.
+"""A reverse proxy: any process of any node answers HTTP, and forwards a request that needs the state of another.
 
-    client --> any node --> console, /health, /metrics ...: answered here
-                        '-> reads with the header Phantom-Read: nearest, too
-                        '-> statements outside transactions, too, and WebSockets
-                        '-> SQL, a mutation or a write of documents that names one hash slot --> the leader of its group
-                        '-> the next page of a result --> the node that has it
-                        '-> all else, when another node leads --> the leader, with the same headers, key and body
+    client --> any process --> its route needs the owner, as /metrics does --> the owner
+                           '-> its transaction or result is at another worker --> that worker
+                           '-> console, /health, /metrics ...: answered here
+                           '-> reads with the header Phantom-Read: nearest, too
+                           '-> statements outside transactions, too, and WebSockets
+                           '-> SQL, a mutation or a write of documents that names one hash slot --> its group's leader
+                           '-> the next page of a result --> the node that has it
+                           '-> all else, when another node leads --> the leader
 
-An ASGI middleware. The leader checks permissions as if it had been asked directly. A request is forwarded only once: a
-node that does not lead, or leads in another term, answers a forwarded request with 421, and the first node looks the
-leader up again.
+An ASGI middleware, which goes by the traits of routes (routes/declared.py). The destination gets the same headers, key
+and body, and checks permissions as if it had been asked directly. A request passes between nodes only once: a node that
+does not lead, or leads in another term, answers a forwarded request with 421, and the first looks the leader up again.
 
 Nobody waits for a leader that has a successor. Its event streams end, so that their clients come again. A
 request goes to the successor if repeating it is harmless, or if the log shows that the old leader committed nothing
@@ -19,6 +21,7 @@ after it was sent. Only otherwise does the client get commit_unknown.
 from __future__ import annotations
 
 import asyncio
+import os
 import re
 import ssl
 import time
@@ -37,21 +40,26 @@ from phantomdb.server import failures
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.callers import STRANGER
 from phantomdb.server.cluster.succession import Subscribers, Succession, term_of
-from phantomdb.server.cluster.upstream import Upstreams
+from phantomdb.server.connections import origin_header
 from phantomdb.server.delivery import LOST, Delivery
 from phantomdb.server.requests.execution import MAX_STALENESS_S, TERM
 from phantomdb.server.requests.flows import PATIENCE_S
 from phantomdb.server.requests.idempotency import has_key
+from phantomdb.server.requests.transactions import HEADER as TRANSACTION
+from phantomdb.server.upstream import Upstreams
+from phantomdb.server.workers.siblings import OWNER
 
 if TYPE_CHECKING:
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
     from phantomdb.core.storage.term import Term
     from phantomdb.server.cluster.view import Host, MemberView
+    from phantomdb.server.workers.siblings import Siblings
 
-PAGE = re.compile(r"/pages/(\d{1,9})\.")  # a token begins with the number of its node
-PASSED_ON = b"phantomdb-passed-on"  # the header of a forwarded request
-TO_ROWS = b"rows"  # its value on the way to the leader of a group
+# A token begins with the numbers of its holder: a node's if it is of a page in a cluster, and then a worker's, if any.
+_OF_NODE, _OF_WORKER = re.compile(r"(\d{1,9})\.", re.ASCII), re.compile(r"(?:\d{1,9}\.)?(\d{1,15})\.", re.ASCII)
+PASSED_ON = "phantomdb-passed-on"  # the header of a forwarded request
+TO_ROWS = "rows"  # its value on the way to the leader of a group
 SEARCH_S = 2.5  # how long a request tries to reach a leader that is known
 GRACE_S, TRANSFER_GRACE_S = 0.5, 2.0  # for the answer of a leader that has stepped down
 PAUSE_S = 0.02
@@ -67,7 +75,7 @@ _OF_CONNECTION = {
     b"transfer-encoding",
     b"upgrade",
     b"date",
-    PASSED_ON,
+    PASSED_ON.encode(),
 }
 CONFLICT, UNAVAILABLE, TIMEOUT = 409, 503, 504
 # How failures.answer() begins, or a GraphQL response that has only this error.
@@ -107,13 +115,19 @@ class Relay:
             return self._app(scope, receive, partial(self._send_of_lifespan, send))
         MAX_STALENESS_S.set(None)  # a request may inherit the context of the one before it
         TERM.set(None)
+        if self._host.siblings is not None and (path := _sibling(self._host.siblings, scope)):
+            return self._relay(self._at_sibling(path, scope, receive, send), scope, receive, send)
+        return self._from_node(scope, receive, send)
+
+    def _from_node(self, scope: Scope, receive: Receive, send: Send) -> Awaitable[None]:
+        """For a request that needs no other process of this node."""
         if (member := self._host.member) is None or scope["state"]["traits"].node == "asked":
             return self._app(scope, receive, send)
-        return self._relay(member, scope, receive, send)
+        return self._relay(self._route(member, scope, receive, send), scope, receive, send)
 
-    async def _relay(self, member: MemberView, scope: Scope, receive: Receive, send: Send) -> None:
+    async def _relay(self, request: Awaitable[None], scope: Scope, receive: Receive, send: Send) -> None:
         try:
-            await self._route(member, scope, receive, send)
+            await request
         except ClientDisconnect:
             pass
         except PhantomError as error:
@@ -130,8 +144,22 @@ class Relay:
             self._upstreams.close()
         await send(message)
 
+    async def _at_sibling(self, path: str, scope: Scope, receive: Receive, send: Send) -> None:
+        """A lost worker has taken its transactions and results with it, which this process can say as well."""
+        state, body, attempt = scope["state"], _Body(receive), _Attempt(path, 0, None, is_within_node=True)
+        await body.begin()
+        state["is_counted_elsewhere"] = True
+        try:
+            await _unless_gone(self._ask(attempt, scope, body, send), body)
+        except ClientDisconnect:
+            return
+        state["is_counted_elsewhere"] = attempt.delivery is Delivery.ANSWERED
+        is_idempotent = state["traits"].is_idempotent(in_transaction=True) and not body.is_used_up
+        if attempt.delivery.must_run_again(is_idempotent=is_idempotent):
+            await self._from_node(scope, body.replayed(), send)
+
     async def _route(self, member: MemberView, scope: Scope, receive: Receive, send: Send) -> None:
-        term, headers, holder = member.term, dict(scope["headers"]), _holder(member, scope)
+        term, headers, holder = member.term, scope["state"]["headers"], _holder(member, scope)
         passed_on, node = headers.get(PASSED_ON), scope["state"]["traits"].node
         if holder is not None:
             await (
@@ -146,9 +174,7 @@ class Relay:
         elif (max_staleness_s := _near(scope)) is not None and member.is_sound and not term.leads:
             MAX_STALENESS_S.set(max_staleness_s)
             await self._app(scope, receive, send)
-        elif (
-            member.is_sound and passed_on in (None, TO_ROWS) and node == "any" and b"phantom-transaction" not in headers
-        ):
+        elif member.is_sound and passed_on in (None, TO_ROWS) and node == "any" and TRANSACTION not in headers:
             await self._answer_in_any_term(member, scope, receive, send)
         elif node == "leader if any" and not member.leader and passed_on is None:  # it tells what this node sees
             await self._app(scope, receive, send)
@@ -161,7 +187,7 @@ class Relay:
         scope["route"] = _ROUTE
         if isinstance(caller := scope["state"]["caller"], failures.Forbidden):
             raise caller  # only this node sees the client's address
-        if PASSED_ON in dict(scope["headers"]):
+        if PASSED_ON in scope["state"]["headers"]:
             raise NotMe
         body = _Body(receive)
         await body.begin()
@@ -183,7 +209,7 @@ class Relay:
                     await send(held.pop())
                 await send(message)
 
-        if member.is_sharded and body.is_buffered and PASSED_ON not in dict(scope["headers"]):
+        if member.is_sharded and body.is_buffered and PASSED_ON not in scope["state"]["headers"]:
             scope["state"]["offer"] = partial(_offer, member)
         while True:
             may_repeat = time.monotonic() < deadline
@@ -224,7 +250,7 @@ class Relay:
 
         TERM.set(term)
         try:
-            async with self._subscribers.limit(member, term, is_endless):
+            async with self._subscribers.limit(member, (term, is_endless)):
                 await self._app(scope, receive, noted)
         except TimeoutError:
             if not is_endless():
@@ -256,7 +282,7 @@ class Relay:
                 if (holder := _holder(member, scope)) is not None:
                     attempt.url = member.identity.locations[holder].http
                 with suppress(TimeoutError):
-                    async with self._succession.limit(member, attempt.term, grace_s):
+                    async with self._succession.limit(member, (attempt.term, grace_s)):
                         await self._ask(attempt, scope, body, send)
                 is_lost = attempt.delivery is Delivery.UNKNOWN
                 is_idempotent = is_lost and await _is_idempotent(member, attempt, scope)
@@ -281,13 +307,20 @@ class Relay:
     async def _ask(self, attempt: _Attempt, scope: Scope, body: _Body, send: Send) -> None:
         """Notes in `attempt` how far it came."""
         target = scope["raw_path"] + (b"?" + query if (query := scope["query_string"]) else b"")
-        headers = [*_passed(scope["headers"]), (PASSED_ON, attempt.mark or _mark(attempt.term))]
-        caller = scope["state"]["caller"]
-        if not isinstance(caller, Caller) or caller.key or caller.user:  # the other node may not have the keys yet
-            headers.append((STRANGER.encode(), b"1"))
+        headers, state = _passed(scope["headers"]), scope["state"]
+        if attempt.is_within_node:
+            headers.insert(0, origin_header(scope))
+            if PASSED_ON in state["headers"]:
+                headers.append((PASSED_ON.encode(), state["headers"][PASSED_ON].encode("latin-1")))
+        else:
+            headers.append((PASSED_ON.encode(), (attempt.mark or _mark(attempt.term)).encode()))
+            if not isinstance(caller := state["caller"], Caller) or caller.key or caller.user:
+                headers.append((STRANGER.encode(), b"1"))  # the other node may not have the keys yet
         try:
             upstream = await self._upstreams.take(attempt.url)
-        except OSError:
+        except OSError as error:
+            if attempt.is_within_node and not isinstance(error, FileNotFoundError | ConnectionError):
+                raise  # its transaction may well be there
             return
         try:
             attempt.delivery = Delivery.UNKNOWN
@@ -298,11 +331,11 @@ class Relay:
                 more, has_more = await upstream.read()
                 part += more
             is_declined = status == NotMe.status or (attempt.after is not None and _NOT_LEADER.match(part))
-            if is_declined or (attempt.follows_commit and _BUSY.match(part)):
+            if (is_declined and not attempt.is_within_node) or (attempt.follows_commit and _BUSY.match(part)):
                 attempt.delivery = Delivery.NOT_SENT
                 return
             headers = [one for one in _passed(headers) if not one[0].startswith(b"access-control-")]
-            scope["state"]["is_endless"] = any(value.startswith(b"text/event-stream") for _, value in headers)
+            state["is_endless"] = any(value.startswith(b"text/event-stream") for _, value in headers)
             attempt.delivery = Delivery.ANSWERED
             await send({"type": "http.response.start", "status": status, "headers": headers})
             while not attempt.is_whole:
@@ -350,36 +383,46 @@ async def _unless_gone(
             task.cancel()
 
 
+def _sibling(siblings: Siblings, scope: Scope) -> str | None:
+    """The socket of the other process of this node that must answer, if any. A token may name another node's worker."""
+    traits, number = scope["state"]["traits"], siblings.own_number
+    if traits.needs_owner:
+        number = OWNER
+    elif match := _OF_WORKER.match(traits.token or scope["state"]["headers"].get(TRANSACTION, "")):
+        number = int(match[1])
+    if number == siblings.own_number or scope["type"] != "http":
+        return None
+    return path if os.path.exists(path := siblings.socket_of(number)) else None
+
+
 def _holder(member: MemberView, scope: Scope) -> int | None:
     """The node that has the result whose page is asked for."""
-    match = PAGE.match(scope["path"])
+    traits = scope["state"]["traits"]
+    match = _OF_NODE.match(traits.token) if traits.node == "holder" else None
     return int(match[1]) if match and int(match[1]) in member.identity.locations else None
 
 
 def _near(scope: Scope) -> float | None:
     """The staleness that a request accepts if it asks to read from this node, by the headers `Phantom-Read: nearest`
     and Phantom-Max-Staleness (seconds). None: it needs the leader."""
-    headers = dict(scope["headers"])
-    if (
-        headers.get(b"phantom-read") != b"nearest"
-        or b"phantom-transaction" in headers
-        or not scope["state"]["traits"].reads_nearest
-    ):
+    headers = scope["state"]["headers"]
+    if headers.get("phantom-read") != "nearest" or TRANSACTION in headers or not scope["state"]["traits"].reads_nearest:
         return None
     try:
-        return max(0.0, float(headers.get(b"phantom-max-staleness", b"0")))
+        return max(0.0, float(headers.get("phantom-max-staleness", "0")))
     except ValueError:
         return 0.0
 
 
 @dataclass
 class _Attempt:
-    """One attempt to have a leader answer."""
+    """One attempt to have another process answer."""
 
-    url: str  # of the leader, which may be this node
+    url: str  # of a leader, which may be this node; or the path of a sibling's socket
     term: int
     after: int | None  # see Member.witness()
-    mark: bytes = b""  # for the header PASSED_ON, in place of the term
+    mark: str = ""  # for the header PASSED_ON, in place of the term
+    is_within_node: bool = False
     follows_commit: bool = False  # it repeats one that may still be running
     delivery: Delivery = Delivery.NOT_SENT
     is_whole: bool = False  # the client has all of the answer
@@ -399,7 +442,7 @@ async def _attempt(member: MemberView) -> _Attempt:
 
 async def _is_idempotent(member: MemberView, attempt: _Attempt, scope: Scope) -> bool:
     """Whether a request that was lost with its leader may be sent to the next one."""
-    traits, is_inside = scope["state"]["traits"], "phantom-transaction" in scope["state"]["headers"]
+    traits, is_inside = scope["state"]["traits"], TRANSACTION in scope["state"]["headers"]
     if traits.is_idempotent(in_transaction=is_inside) or traits.effect == "commits" or has_key(scope):
         return True
     if member.is_sharded and not is_inside:
@@ -421,9 +464,9 @@ async def _end(scope: Scope, send: Send) -> None:
         )
 
 
-def _mark(term: int) -> bytes:
+def _mark(term: int) -> str:
     """The value of the header PASSED_ON."""
-    return b"term %d" % term
+    return f"term {term}"
 
 
 def _passed(headers: Iterable[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:

@@ -1,4 +1,4 @@
-"""The HTTP/1.1 connections on which a node passes requests on to others (relay.py).
+"""The HTTP/1.1 connections on which a process passes requests on to other nodes or workers (relay.py).
 
     Upstreams.take() --> send() --> head() --> read(), read(), ... --> release() --> idle, or closed
 
@@ -17,6 +17,8 @@ from typing import cast
 from urllib.parse import urlsplit
 
 import httptools
+
+from phantomdb.protocol.sockets import short
 
 CONNECT_S = 2.0
 IDLE_CONNECTIONS_MAX = 100  # to one node
@@ -167,16 +169,21 @@ class Upstreams:
         self._report_due_s: dict[str, float] = {}  # by URL
 
     async def take(self, url: str) -> Upstream:
-        """Returns a connection to a node, which the caller must release. Raises OSError."""
+        """Returns a connection to a URL, or to the absolute path of a Unix socket. The caller must release it. Raises
+        OSError."""
         if idle := self._idle.setdefault(url, {}):
             upstream, expiry = idle.popitem()
             expiry.cancel()
             return upstream
+        loop = asyncio.get_running_loop()
+        if url.startswith("/"):
+            with short(url) as path:
+                return (await loop.create_unix_connection(lambda: Upstream("", idle), path))[1]
         address = urlsplit(url)
         tls = self._tls() if address.scheme == "https" else None
         try:
             async with asyncio.timeout(CONNECT_S):
-                _, upstream = await asyncio.get_running_loop().create_connection(
+                _, upstream = await loop.create_connection(
                     lambda: Upstream(address.netloc, idle),
                     address.hostname or "",
                     address.port or (443 if tls else 80),
