@@ -26,7 +26,7 @@ from phantomdb.query.catalog.virtual import Viewpoint
 from phantomdb.query.errors import QueryError, UndefinedTable
 from phantomdb.query.executors.copies import manager
 from phantomdb.query.executors.copies.reading import CopyReading
-from phantomdb.query.executors.vector.connections import DuckConnection, StoredTable, Stream
+from phantomdb.query.executors.vector.connections import SCAN_BYTES, DuckConnection, StoredTable, Stream
 from phantomdb.query.executors.vector.table_reading import TableReading, projection_of, sources_of
 from phantomdb.query.indexes.access import Access
 from phantomdb.query.indexes.keys import ByteRange
@@ -90,12 +90,13 @@ class TransactionSource:
         self._check, self._role = self._cancellation.check, context.current().role
         self._copies: CopyReading | None = None
         self._tables: Sequence[InputTable] = ()
+        self._batch_bytes = SCAN_BYTES
         self.ways: list[Way] = []
 
-    def begin(self, connection: DuckConnection | None, tables: Sequence[InputTable]) -> None:
+    def begin(self, connection: DuckConnection | None, tables: Sequence[InputTable], batch_bytes: int) -> None:
         copies = self.engine.copies
         self._copies = CopyReading(copies, connection, self._cancellation) if connection and copies.is_allowed else None
-        self._tables, self.ways = tables, []
+        self._tables, self._batch_bytes, self.ways = tables, batch_bytes, []
 
     def scan(
         self, node: plan.Scan | plan.VirtualTable, conditions: Sequence[plan.Expression], scaled: Sequence[int]
@@ -156,6 +157,7 @@ class TransactionSource:
             row_count,
             partial(statistics.seen, node.table) if is_present and not key_range else None,
             in_any_order=self.engine.is_of_group,
+            batch_bytes=self._batch_bytes,
         )
         if key_range is not None and (table := reading.table()) is not None:
             return table  # a small part is no reason to copy the whole

@@ -99,9 +99,9 @@ class BoundedTables:
         self._connection: DuckConnection | None = None
         self._read_bytes = 0
 
-    def begin(self, connection: DuckConnection | None, tables: Sequence[InputTable]) -> None:
+    def begin(self, connection: DuckConnection | None, tables: Sequence[InputTable], batch_bytes: int) -> None:
         self._connection, self._read_bytes = connection, 0
-        self._provider.begin(connection, tables)
+        self._provider.begin(connection, tables, batch_bytes)
 
     def scan(
         self, scan: plan.Scan | plan.VirtualTable, conditions: Sequence[plan.Expression], scaled: Sequence[int]

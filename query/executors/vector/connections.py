@@ -8,6 +8,9 @@
 Registering a table costs half a millisecond; a slot that stays registered costs nothing. Making a relation of a text
 binds it, which is a third of a small statement's time; so a relation is kept, and is valid while the slots have the
 same columns.
+
+DuckDB's limit of memory leaves out the batches in flight: three of each scan, the buffer of the result, and the batches
+taken from it. So a statement reserves their room in the account, and gets smaller ones when many statements run.
 """
 
 from __future__ import annotations
@@ -23,6 +26,7 @@ from msgspec import Struct
 from phantomdb.query.arrow.columns import has_any_length, to_arrow
 from phantomdb.query.executors.vector.functions import VectorFunctions
 from phantomdb.query.executors.vector.lowering.plans import InputTable, Lowered
+from phantomdb.query.memory_account import Room
 from phantomdb.query.plans.plan import Expression, Scan, VirtualTable
 from phantomdb.query.support import interruptible
 from phantomdb.query.values import Type
@@ -31,7 +35,9 @@ if TYPE_CHECKING:
     import duckdb
     import pyarrow as pa
 
-BATCH_BYTES = 2 << 20  # of a result, by an estimate. Several batches are in memory at a time
+SCAN_BYTES = 4 << 20  # of a batch of a stream, if there is room. The next two sizes shrink with it
+BATCH_BYTES = 2 << 20  # of a result, by an estimate
+BUFFER_BYTES = 10 << 20  # that DuckDB computes of a result before it is read; its default
 BATCH_ROWS = 122_880  # at most; DuckDB's own row group
 VALUE_BYTES = 16  # at most, of a value that has no length
 KEPT_RELATIONS = 100  # for each connection
@@ -72,8 +78,9 @@ class Holder(Protocol):
 class TableProvider(Protocol):
     """The tables as a statement sees them: its snapshot, with its own writes."""
 
-    def begin(self, connection: DuckConnection | None, tables: Sequence[InputTable]) -> None:
-        """Called before the scans, with all of them. Without a connection they must give no StoredTable."""
+    def begin(self, connection: DuckConnection | None, tables: Sequence[InputTable], batch_bytes: int) -> None:
+        """Called before the scans, with all of them. Without a connection they must give no StoredTable.
+        `batch_bytes`: how large a batch of a stream may be."""
 
     def scan(
         self, scan: Scan | VirtualTable, conditions: Sequence[Expression], scaled: Sequence[int]
@@ -189,6 +196,8 @@ class DuckConnection:
         self._common: list[str] = []  # the WITH queries that define tables
         self._is_in_transaction = False
         self._most_slots = 0
+        self._room: Room | None = None  # of the statement's batches
+        self._divisor = 1  # of the sizes of batches and buffer
         self.row_bytes = 0.0  # of a row of each table together
 
     def bind(
@@ -198,7 +207,8 @@ class DuckConnection:
         tables = lowered.tables
         self._most_slots = 3 * len(tables)  # a stored table may have hidden and added rows
         self.row_bytes = 0.0
-        provider.begin(self if may_be_stored else None, tables)
+        self._make_room()
+        provider.begin(self if may_be_stored else None, tables, SCAN_BYTES // self._divisor)
         for position, table in enumerate(tables):
             check()
             names = [f"c{column.id}" for column in table.columns] or ["x"]
@@ -215,6 +225,14 @@ class DuckConnection:
                 if len(tables) > 1 and row_count >= FEW_ROWS:
                     select = _with_row_count(slot, len(names), row_count)
                     self._common.append(f"{table.name} AS NOT MATERIALIZED ({select})")
+
+    def _make_room(self) -> None:
+        """Sizes change by powers of two, so that the setting seldom does."""
+        self._room = Room("batches", 2 * SCAN_BYTES)
+        divisor = 1 << ((2 * SCAN_BYTES - 1) // self._room.reserve()).bit_length()
+        if divisor != self._divisor:
+            self.execute(f"SET max_streaming_buffer_size = '{BUFFER_BYTES // divisor}B'")
+            self._divisor = divisor
 
     def _select(self, table: StoredTable, free_slot: int, takes_top_rows: bool) -> str:
         select = f"SELECT {', '.join(table.columns) or 'TRUE'} FROM "
@@ -276,7 +294,7 @@ class DuckConnection:
         sql = self.whole_text(sql)
         relation = self.cursor.sql(sql, params=list(parameters)) if parameters else self._relation(sql)
         row_bytes = VALUE_BYTES * (len(types) + 1) + self.row_bytes * any(map(has_any_length, types))
-        return relation.to_arrow_reader(min(int(BATCH_BYTES / row_bytes) + 1, BATCH_ROWS))
+        return relation.to_arrow_reader(min(int(BATCH_BYTES / self._divisor / row_bytes) + 1, BATCH_ROWS))
 
     def _relation(self, sql: str) -> duckdb.DuckDBPyRelation:
         """The relation of a text over the present columns of the slots; the most recently used ones are kept."""
@@ -295,7 +313,7 @@ class DuckConnection:
         """Releases the data of the last statement."""
         for slot in self.slots:
             slot.clear()
-        self.stored, self._common = {}, []
+        self.stored, self._common, self._room = {}, [], None
         holder, self.holder = self.holder, None
         try:
             if self._is_in_transaction:

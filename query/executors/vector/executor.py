@@ -6,8 +6,8 @@
       Watch           stops a statement from another thread                                (watch.py)
 
 DuckDB sees nothing but the text we print, the Arrow data we register and the copies: reading other files, loading
-extensions, finding Python variables by name and changing settings are all switched off. It is imported when the first
-statement runs.
+extensions, finding Python variables by name and changing settings, except the size of a result's buffer, are all
+switched off. It is imported when the first statement runs.
 """
 
 from __future__ import annotations
@@ -366,6 +366,7 @@ class VectorExecutor:
             "order_by_non_integer_literal = true",
             f"allowed_directories = [{folders}]",
             "checkpoint_on_detach = 'DISABLED'",
+            "allowed_configs = ['max_streaming_buffer_size']",
             "enable_external_access = false",
             "lock_configuration = true",
         ):

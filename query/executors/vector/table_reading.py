@@ -1,6 +1,6 @@
 """Columns of a table as Arrow, read from its rows.
 
-    a table                what fits EAGER_BYTES is read at once
+    a table                what fits into two batches is read at once
     a stream               all else is read while its reader asks for it, a batch at a time
 
 query/_ext/rows/arrow/reader decodes rows without the GIL.
@@ -19,7 +19,7 @@ from phantomdb.query._ext.rows.arrow import FROM_KEY, FROM_RECORD, FROM_ROW_KEY,
 from phantomdb.query._ext.values import FieldPath
 from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.query.errors import NumericTooWide
-from phantomdb.query.executors.vector.connections import Stream
+from phantomdb.query.executors.vector.connections import SCAN_BYTES, Stream
 from phantomdb.query.functions.duckdb_casts import FREE_SCALE
 from phantomdb.query.indexes.keys import ByteRange
 from phantomdb.query.planning.digits import Scales, Source
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions import TransactionScan
 
 DECIMAL_DIGITS = 38
-EAGER_BYTES = 8 << 20  # of a table, or a part of it
+EAGER_BYTES = 2 * SCAN_BYTES  # of a table, or a part of it; less if batches are smaller
 
 Projection = Sequence[tuple[Source, Type]]  # stored columns and their types
 Digits = tuple[int, int]  # the precision and the scale of an ArrowColumn
@@ -72,9 +72,10 @@ class TableReading:
         seen: Callable[[int], None] | None = None,
         *,
         in_any_order: bool = False,
+        batch_bytes: int = SCAN_BYTES,
     ) -> None:
         self.layout, self.rows, self.projection, self.range = layout, rows, projection, range_
-        self._check, self._row_count, self._seen = check, row_count, seen
+        self._check, self._row_count, self._seen, self._batch_bytes = check, row_count, seen, batch_bytes
         self._in_any_order = in_any_order and not rows.transaction.core.write_count
         # of numerics without a declared scale: DuckDB rounds to the smaller scale when it combines two
         self._scales: dict[Source, int] = {}
@@ -86,12 +87,13 @@ class TableReading:
         import pyarrow as pa
 
         expected = self._row_count if self.range == self.layout.range() else 0
+        most_bytes = EAGER_BYTES * self._batch_bytes // SCAN_BYTES
         while True:
             batches, size, count = [], 0, 0
             try:
                 for batch in self._batches():
                     size, count = size + batch.nbytes, count + len(batch)
-                    if size > EAGER_BYTES or size * expected > EAGER_BYTES * count:
+                    if size > most_bytes or size * expected > most_bytes * count:
                         return None
                     batches.append(batch)
                 return pa.Table.from_batches(batches, self._schema())
@@ -107,7 +109,9 @@ class TableReading:
             or (isinstance(source, plan.FieldSource) and type_.kind not in (Kind.ANY, Kind.JSON))
         ]
         if free:  # the scan cannot restart once DuckDB has begun
-            first = TableReading(self.layout, self.rows, free, self.range, self._check, self._row_count)
+            first = TableReading(
+                self.layout, self.rows, free, self.range, self._check, self._row_count, batch_bytes=self._batch_bytes
+            )
             first.measure()
             self._scales, self._least_scale = first._scales, first._least_scale
         thread = get_ident()
@@ -137,7 +141,8 @@ class TableReading:
         ]
 
     def _reader(self, scan: Scan | TransactionScan, columns: Sequence[ArrowColumn]) -> ArrowReader:
-        return ArrowReader(scan, ID_BYTES, self.layout.keys.codec, self.layout.record_codec, columns)
+        keys, records = self.layout.keys.codec, self.layout.record_codec
+        return ArrowReader(scan, ID_BYTES, keys, records, columns, most_bytes=self._batch_bytes)
 
     def _scans(self) -> Iterable[Scan | TransactionScan]:
         if not self._in_any_order:

@@ -85,7 +85,7 @@ class MemorySource:
         types, _ = self.tables[number]
         return p.Scan(number, tuple(p.ScanColumn(column(type_), position) for position, type_ in enumerate(types)))
 
-    def begin(self, connection: Any, tables: Any) -> None:
+    def begin(self, connection: Any, tables: Any, batch_bytes: int) -> None:
         """It has no stored tables."""
 
     def scan(self, scan: Any, conditions: Sequence[p.Expression], scaled: Sequence[int] = ()) -> Any:

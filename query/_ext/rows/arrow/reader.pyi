@@ -49,7 +49,7 @@ class ArrowBatch:
     def __arrow_c_schema__(self) -> object: ...
 
 class ArrowReader(Iterator[ArrowBatch]):
-    """Batches of at most `batch_rows` rows, or fewer when they take 4 MiB. Keys begin with `prefix_length`
+    """Batches of at most `batch_rows` rows, or fewer when they take `most_bytes`. Keys begin with `prefix_length`
     bytes that are skipped. In a transaction the whole range of the scan counts as read. The reader takes ownership of
     the scan. CorruptionError: a row is damaged; InvalidArgument: a value does not fit its column; FieldMismatch: a
     field does not. After an error the reader is exhausted. `scan` may be a list of (key, record without tags);
@@ -64,6 +64,7 @@ class ArrowReader(Iterator[ArrowBatch]):
         columns: Sequence[ArrowColumn],
         batch_rows: int = 65536,
         secret: bytes = ...,
+        most_bytes: int = ...,
     ) -> Self: ...
     @property
     def failed_column(self) -> int:

@@ -30,7 +30,6 @@ cdef enum ColumnSource:
     SOURCE_IDENTITY = 3
 
 cdef enum:
-    BATCH_BYTES = 4 << 20            # a batch ends when it reaches this
     RESERVED_BYTES = 16              # for each value of a new batch, at most
     MAX_BATCH_ROWS = 1 << 24
 
@@ -209,6 +208,7 @@ cdef class ArrowReader:
     cdef _ColumnLayout layout
     cdef size_t prefix_length
     cdef int64_t batch_rows
+    cdef size_t most_bytes           # a batch ends when it reaches this
     cdef int64_t reserved_rows
     cdef uint32_t key_count          # key columns to decode: up to the last one that is used
     cdef bint reads_record
@@ -219,7 +219,7 @@ cdef class ArrowReader:
     cdef readonly uint32_t failed_column     # after an error about a value
 
     def __cinit__(self, scan, size_t prefix_length, KeyCodec key, RecordCodec record, columns,
-                  int64_t batch_rows=65536, bytes secret not None=bytes(16)):
+                  int64_t batch_rows=65536, bytes secret not None=bytes(16), size_t most_bytes=4 << 20):
         cdef ArrowColumn column
         buffer_init(&self.key_values, NULL, 0)
         buffer_init(&self.ends, NULL, 0)
@@ -230,9 +230,9 @@ cdef class ArrowReader:
             raise ValueError("a secret has 16 bytes")
         self.secret[0], self.secret[1] = get_u64(PyBytes_AS_STRING(secret)), get_u64(PyBytes_AS_STRING(secret) + 8)
         self.key, self.record = key, record
-        self.prefix_length, self.batch_rows = prefix_length, batch_rows
+        self.prefix_length, self.batch_rows, self.most_bytes = prefix_length, batch_rows, max(most_bytes, 1)
         self.layout = _ColumnLayout(columns)
-        self.reserved_rows = min(batch_rows, BATCH_BYTES // (RESERVED_BYTES * (self.layout.count + 1)) + 1)
+        self.reserved_rows = min(batch_rows, most_bytes // (RESERVED_BYTES * (self.layout.count + 1)) + 1)
         for column in self.layout.columns:
             if column.source == SOURCE_KEY:
                 if key is None or column.position >= key.count:
@@ -306,7 +306,7 @@ cdef class ArrowReader:
         if batch == NULL:
             raise MemoryError()
         try:
-            while status == 0 and batch.length < most and batch_bytes(batch) < BATCH_BYTES:
+            while status == 0 and batch.length < most and batch_bytes(batch) < self.most_bytes:
                 key, value = self.pairs[self.pair_next]
                 if key is None or value is None:
                     raise TypeError("a key and a record are bytes")
@@ -336,7 +336,7 @@ cdef class ArrowReader:
         cdef Row *row
         cdef bint is_tagged
         cdef int status
-        while batch.length < self.batch_rows and batch_bytes(batch) < BATCH_BYTES:
+        while batch.length < self.batch_rows and batch_bytes(batch) < self.most_bytes:
             if scan.row_next == scan.row_count:
                 if scan.is_at_end:
                     return 0
