@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import os
 import threading
 from collections.abc import Callable
 from contextvars import Context
@@ -119,6 +120,8 @@ full_collections = FullCollections()
 
 def tune_allocator() -> None:
     """Takes effect for new objects, so it gains most before the server's modules are loaded."""
+    # Arrow's own allocator keeps megabytes for each thread that has used it, and a server has a thread for each client.
+    os.environ.setdefault("ARROW_DEFAULT_MEMORY_POOL", "system")
     if not wraps_allocators():  # else budgets would not see the arenas
         manage_arenas()
 

@@ -18,6 +18,7 @@ from phantomdb.core.support import machine, stopping
 from phantomdb.query import memory_account as account
 from phantomdb.query.arrow.results import ArrowRows
 from phantomdb.query.errors import OutOfQueryMemory
+from phantomdb.query.executors.vector.table_reading import TableReading
 from phantomdb.query.loading import load
 from phantomdb.query.loading.values import Batch
 from phantomdb.query.memory_account import Claim, Limits, Room
@@ -438,3 +439,23 @@ def test_open_transactions_spill_early_when_others_hold_much(tmp_path):
         with ExitStack() as stack:
             assert not fill(4)
         assert sum(1 for _ in db.kv.scan()) == 5 * rows
+
+
+def test_the_batches_of_duckdb_shrink_when_others_hold_the_room(opened, monkeypatch):
+    db = opened(memory_bytes=4 << 30, column_cache_bytes=0)
+    db.sql("CREATE TABLE wide (id int PRIMARY KEY, body text)")
+    db.sql("INSERT INTO wide SELECT n, repeat(md5(n::text), 30) FROM generate_series(1, 12000) n; ANALYZE wide")
+    db.sql("SET phantomdb.executor = 'vector'")
+    scanned, batches = [], TableReading._batches
+    monkeypatch.setattr(TableReading, "_batches", lambda self: (scanned.append(b.nbytes) or b for b in batches(self)))
+
+    def largest():
+        scanned.clear()
+        table = db.sql("SELECT * FROM wide").arrow()
+        assert table["id"].to_pylist() == list(range(1, 12001))
+        return max(scanned), max(batch.nbytes for batch in table.to_batches())
+
+    assert min(largest()) > 1 << 20
+    other = Claim("other", Limits.of(db.options))
+    other.memory_bytes = db.options.row_bytes
+    assert max(largest()) < 512 << 10
