@@ -17,6 +17,7 @@ from __future__ import annotations
 import contextlib
 import threading
 import time
+import weakref
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any
@@ -51,6 +52,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.options import Options
     from phantomdb.core.storage.shared_threads import SharedThreads
     from phantomdb.core.storage.store_files import StoreFiles
+    from phantomdb.core.storage.transactions import KeyTransaction
 
 RETRY_S = 0.25  # between attempts of failed work
 TURN_S = 0.02  # how long the flush thread waits for another thread's flush
@@ -97,6 +99,7 @@ class Background:
         self._seen: deque[tuple[float, int]] = deque()  # (time, newest commit at that time); store.mutex
         self._kept_versions = consumers.KeptVersions()
         self._earlier_positions: list[int] = []
+        self._beginning: list[tuple[int, weakref.ref[KeyTransaction]]] = []  # see keep_changes()
         # Those of consumers, as last read. Until then, any version may be needed.
         self._positions = [store.tree.gc_floor_ts or 1]
         self._busy: set[int] = set()  # numbers of tables being compacted; store.mutex
@@ -276,12 +279,21 @@ class Background:
                 self._seen.popleft()
             seen_s, old_ts = self._seen[0]
         old_ts = old_ts if seen_s <= now - retention_s else 0
-        read_ts = self.engine.visible_timestamp  # a consumer that begins after the next line is not among its positions
-        kept = self._kept_positions(sorted([*self.consumer_positions(), *self._earlier_positions]))
-        tables = list(self.store.tree.tables()) if kept else []
-        kept_ts = self._kept_versions.oldest(kept, tables, self.options.consumer_lag_bytes)
-        kept_ts = read_ts if kept_ts is None else min(kept_ts, read_ts)
-        return self.control.collectable(round(retention_s * 1000), old_ts, self._now_ms(), kept_ts)
+        with self.store.mutex:
+            read_ts = self.engine.visible_timestamp  # a consumer that commits later is not among the positions below
+            self._beginning = [(at, one) for at, one in self._beginning if _may_commit_after(one(), read_ts)]
+            beginning = [at for at, _ in self._beginning]
+            kept = self._kept_positions(sorted([*self.consumer_positions(), *self._earlier_positions, *beginning]))
+            tables = list(self.store.tree.tables()) if kept else []
+            kept_ts = self._kept_versions.oldest(kept, tables, self.options.consumer_lag_bytes)
+            kept_ts = read_ts if kept_ts is None else min(kept_ts, read_ts)
+            return self.control.collectable(round(retention_s * 1000), old_ts, self._now_ms(), kept_ts)
+
+    def keep_changes(self, position: int, transaction: KeyTransaction) -> bool:
+        """See Store."""
+        with self.store.mutex:
+            self._beginning.append((position, weakref.ref(transaction)))
+            return position >= self.control.gc_floor_ts()
 
     def consumer_positions(self) -> list[int]:
         """The positions of consumers. A store that cannot be read, as while it closes, has those that it read last."""
@@ -778,3 +790,7 @@ def _ranges(tables: Iterable[TableMeta]) -> list[tuple[bytes, bytes]]:
         else:
             ranges.append((table.smallest, table.largest))
     return ranges
+
+
+def _may_commit_after(transaction: KeyTransaction | None, timestamp: int) -> bool:
+    return transaction is not None and (transaction.is_open or (transaction.commit_timestamp or 0) > timestamp)

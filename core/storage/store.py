@@ -286,6 +286,11 @@ class Store(StoreFiles):
         """Whether a standalone database takes no more writes until it is opened again."""
         return self.background.writability.has_stopped
 
+    def keep_changes(self, position: int, transaction: KeyTransaction) -> bool:
+        """Keeps the versions after `position` for a consumer that the transaction creates, whose row compactions
+        cannot see yet. False: some are gone already."""
+        return self.background.keep_changes(position, transaction)
+
     def can_write(self) -> bool:
         """Tries the disk of a standalone database. The log says why not."""
         with self.use():

@@ -23,7 +23,7 @@ import msgspec
 
 from phantomdb.app import stored_changes
 from phantomdb.app.jobs.queue import Entry, Failure, Queue, is_passing, seconds_until
-from phantomdb.app.jobs.worker import POLL_S, NotRun, Worker, require_run
+from phantomdb.app.jobs.worker import POLL_S, NotRun, Worker, require_run, try_lock
 from phantomdb.app.migrations import is_migration
 from phantomdb.core.errors import ConsumerLost, DatabaseClosed, FeedLost, PhantomError
 from phantomdb.embedded.context import Context, Row, call_with_context
@@ -169,8 +169,8 @@ class Delivery(Worker):
         """Also takes the lock against a drop of the consumer, unless that is lost: then a drop is the only way on."""
         if self._lost_at is not None and self._lost_at == (self._term, self._handler.position(session)):
             return False
-        self._lost_at, number = None, positions.handlers_lock(self._handler.name)
-        return super()._take_lock(session) and bool(session.sql("SELECT pg_try_advisory_lock(?)", [number]).scalar())
+        self._lost_at = None
+        return super()._take_lock(session) and try_lock(session, positions.handlers_lock(self._handler.name))
 
     def serve(self, session: ProgramSession) -> None:
         name, tables = self._handler.name, self._handler.tables

@@ -193,6 +193,10 @@ class AttachedStore(Store):
     def remote_feed(self, prefix: int, from_ts: int | None, most_batch_bytes: int, wanted: Wanted) -> Feed:
         return self._feeds.open(prefix, from_ts, most_batch_bytes, wanted)
 
+    def keep_changes(self, position: int, transaction: KeyTransaction) -> bool:
+        """The owner does not learn of it, and keeps what `retention_s` and open feeds need."""
+        return True
+
     def feed_start(self) -> tuple[int, int]:
         return self.link.call(messages.LOG_START, True)
 

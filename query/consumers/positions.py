@@ -7,14 +7,13 @@ replication slot does in PostgreSQL. It belongs to the role that has created it,
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
-from hashlib import blake2b
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core._ext.storage.transactions import TransactionKeySpace
-from phantomdb.core.errors import FeedLost, SnapshotTooOld
+from phantomdb.core.errors import FeedLost, RetryableConflict, SnapshotTooOld
 from phantomdb.core.storage.consumers import END_KEY, FIRST_KEY, PREFIX, Consumer, decode, encode, followed_names
 from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS
 from phantomdb.core.storage.timestamps import moment_of
@@ -32,7 +31,7 @@ from phantomdb.query.errors import (
     UndefinedObject,
 )
 from phantomdb.query.roles import Role
-from phantomdb.query.sessions.services import SessionLocks
+from phantomdb.query.sessions.services import SessionLocks, own_lock
 
 if TYPE_CHECKING:
     from phantomdb.query.execution.session_state import SessionState
@@ -77,7 +76,9 @@ def create(
         raise ProgramLimitExceeded(f"there may be {CONSUMERS_MAX:,} consumers; drop one with pg_drop_consumer()")
     if since is None:
         since = rows.transaction.snapshot_timestamp
-    elif not 0 < since <= store.now():
+        if not store.keep_changes(since, rows.transaction):
+            raise RetryableConflict("the changes since this transaction began are gone, so no consumer can begin there")
+    elif not (0 < since <= store.now() and store.keep_changes(since, rows.transaction)):
         raise FeedLost
     else:
         try:
@@ -167,16 +168,16 @@ def acknowledge(session: SessionState, rows: RowTransaction, name: str, timestam
     _keys_to_write(session, rows).put(key, encode(replace(consumer, position=timestamp)))
 
 
-def handlers_lock(name: str) -> int:
+def handlers_lock(name: str) -> tuple[int]:
     """The advisory lock that a handler holds while it uses the consumer."""
-    return int.from_bytes(blake2b(name.encode(), digest_size=8, person=b"consumer").digest(), signed=True)
+    return own_lock(b"consumer", name)
 
 
 def drop(session: SessionState, rows: RowTransaction, name: str) -> None:
     """Raises ObjectInUse while a handler runs on the consumer, as PostgreSQL does for an active replication slot."""
     key, _ = _existing(session, rows, name)
     keys = _keys_to_write(session, rows)
-    if not SessionLocks(session, rows).acquire((handlers_lock(name),), is_shared=True, is_local=True, waits=False):
+    if not SessionLocks(session, rows).acquire(handlers_lock(name), is_shared=True, is_local=True, waits=False):
         raise ObjectInUse(
             f'consumer "{name}" belongs to a running handler, which would miss changes; first remove the handler from '
             "the App, or pass over its backlog with pg_acknowledge()"

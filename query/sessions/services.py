@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from functools import partial
+from hashlib import blake2b
 from math import inf
 
 from msgspec import Struct
@@ -144,6 +145,11 @@ class SessionSequences(Struct, eq=False):
         if is_called:
             self._last_values()[sequence.id] = value
         return value
+
+
+def own_lock(purpose: bytes, name: str) -> tuple[int]:
+    """The numbers of an advisory lock of the database's own. It is beyond `bigint`, so no statement can take it."""
+    return (int.from_bytes(blake2b(name.encode(), digest_size=8, person=purpose).digest()) | 1 << 63,)
 
 
 class SessionLocks(Struct, eq=False):

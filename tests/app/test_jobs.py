@@ -444,3 +444,17 @@ def test_registration_refuses_what_it_cannot_honour() -> None:
     for function in in_transaction, with_lock, lambda: 0, lambda db, delay: 0, lambda db, *more: 0, lambda db: (yield):
         with pytest.raises(errors.InvalidDefinition):
             new.job(function)
+
+
+def test_a_writer_cannot_take_the_lock_of_a_job(db: phantomdb.Database, seed: phantomdb.Database) -> None:
+    app.enqueue(db, note, name="first")
+    assert done(db) == ["first"]
+    halves = db.sql("SELECT classid::bigint, objid::bigint FROM pg_locks WHERE locktype = 'advisory'").fetchall()
+    assert halves
+    with seed.copy() as copy, copy.session(role="writer") as writer:
+        for high, low in halves:
+            number = int.from_bytes((high << 32 | low).to_bytes(8), signed=True)
+            writer.sql("SELECT pg_advisory_lock(?)", [number])
+        app.start(copy)
+        app.enqueue(copy, note, name="second")
+        assert done(copy) == ["second"]

@@ -14,11 +14,11 @@ import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
-from hashlib import blake2b
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.query.errors import InvalidDefinition, UndefinedDatabase, UndefinedTable
+from phantomdb.query.sessions.services import SessionLocks, own_lock
 from phantomdb.server.apps import FAILOVER_ERRORS
 
 if TYPE_CHECKING:
@@ -46,6 +46,14 @@ def require_run(result: object) -> None:
         raise NotRun(f"it has returned a {type(result).__name__} instead of running")
 
 
+def try_lock(session: ProgramSession, numbers: tuple[int]) -> bool:
+    """pg_try_advisory_lock() for an own_lock()."""
+    return session.run_statement(
+        lambda rows: SessionLocks(session, rows).acquire(numbers, is_shared=False, is_local=False, waits=False),
+        writes=False,
+    )
+
+
 class Worker:
     """A subclass has define() and serve()."""
 
@@ -53,7 +61,7 @@ class Worker:
 
     def __init__(self, queue: Queue, database: Database) -> None:
         self.queue, self._database, self._store = queue, database, database.store
-        self._lock = int.from_bytes(blake2b(queue.name.encode(), digest_size=8).digest(), "big", signed=True)
+        self._lock = own_lock(b"worker", queue.name)
         self._term = self._store.term
         self._had_lock = False  # by the last answer
         self._absent_ts = 0  # the queue's database did not exist yet at this timestamp
@@ -107,10 +115,10 @@ class Worker:
 
     def _take_lock(self, session: ProgramSession) -> bool:
         while True:
-            is_granted = session.sql("SELECT pg_try_advisory_lock(?)", [self._lock]).scalar()
+            is_granted = try_lock(session, self._lock)
             if self._is_over:  # the statement may have outlasted an election
                 return False
-            self._had_lock = bool(is_granted)
+            self._had_lock = is_granted
             if is_granted or self.is_stopped.wait(POLL_S):
                 return self._had_lock
 

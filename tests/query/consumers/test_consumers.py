@@ -466,3 +466,25 @@ def test_a_consumer_that_begins_during_a_flush_is_not_given_up(db: phantomdb.Dat
     background._collectable()
     db.sql("INSERT INTO item VALUES (1, 'new')")
     assert pending(db) == [(None, (1, "new"))]
+
+
+@pytest.mark.own_store(reason="it steps into a flush")
+def test_a_flush_before_the_commit_of_a_new_consumer_keeps_its_changes(db: phantomdb.Database) -> None:
+    with db.session() as other, db.transaction(isolation="snapshot") as txn:
+        txn.sql("SELECT pg_create_consumer('mailer')")
+        other.sql("INSERT INTO item VALUES (1, 'new')")
+        db.compact()
+    db.compact()
+    assert pending(db) == [(None, (1, "new"))]
+    db.compact()
+    assert db.store.control.gc_floor_ts() >= db.sql("SELECT position FROM pg_consumers").scalar()
+
+
+@pytest.mark.own_store(reason="it steps into a flush")
+def test_a_transaction_whose_changes_are_gone_is_repeated_and_makes_no_lost_consumer(db: phantomdb.Database) -> None:
+    with db.session() as other, pytest.raises(errors.RetryableConflict), db.transaction(isolation="snapshot") as txn:
+        txn.sql("TABLE item")
+        other.sql("INSERT INTO item VALUES (1, 'new')")
+        db.compact()
+        txn.sql("SELECT pg_create_consumer('mailer')")
+    assert names(db) == []
