@@ -101,6 +101,11 @@ class Claim:
         """Lets grow() grant no more than `memory_bytes`, and sets the limit and the folder of its files."""
         self._most_granted, self._limits = memory_bytes, self._limits._replace(file_bytes=file_bytes, folder=folder)
 
+    @property
+    def folder(self) -> str | None:
+        """For temporary files; None: the system's."""
+        return self._limits.folder
+
     def for_files(self) -> Claim:
         """Opens another claim with the same limit and folder of files."""
         return Claim(self.purpose, self._limits)

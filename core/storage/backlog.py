@@ -20,7 +20,7 @@ from phantomdb.core._ext.storage.transactions import TransactionCore, Transactio
 from phantomdb.core.errors import FeedLost, SnapshotTooOld
 from phantomdb.core.storage.commits import KEYSPACES, Commits, snapshot_of
 from phantomdb.core.storage.consumers import stored_positions
-from phantomdb.core.storage.feed import MOST_BATCH_BYTES
+from phantomdb.core.storage.feed import MOST_BATCH_BYTES, NewBatch
 from phantomdb.core.storage.limits import MAX_U64
 from phantomdb.core.storage.timestamps import clock_ts
 from phantomdb.core.storage.transactions import KeyTransaction
@@ -41,7 +41,7 @@ class Backlog(NamedTuple):
 
 
 @contextmanager
-def backlog_of(store: Store, until: int) -> Iterator[Backlog]:
+def backlog_of(store: Store, until: int, new_batch: NewBatch = list) -> Iterator[Backlog]:
     """What the consumers had not acknowledged at `until`, a snapshot that the caller holds. Inside the block the store
     can be read as of `since`. Consumers that are lost or too far behind are left out, with a warning."""
     since, left = until, max(store.options.consumer_lag_bytes, BACKLOG_BYTES)
@@ -50,7 +50,7 @@ def backlog_of(store: Store, until: int) -> Iterator[Backlog]:
         for position in sorted({one for one in stored_positions(store.engine, until) if 0 < one < until}, reverse=True):
             try:
                 stack.enter_context(snapshot_of(store, position))
-                left = _room_after(store, position, since, left)
+                left = _room_after(store, position, since, left, new_batch)
             except (FeedLost, SnapshotTooOld):
                 log.warning(
                     "consumers up to the position %d are lost or too far behind, and cannot go on after a restore;"
@@ -62,12 +62,13 @@ def backlog_of(store: Store, until: int) -> Iterator[Backlog]:
         if since == until:
             yield Backlog(until, ())
         else:
-            yield Backlog(since, stack.enter_context(closing(Commits(store, since, MOST_BATCH_BYTES))).until(until))
+            commits = stack.enter_context(closing(Commits(store, since, MOST_BATCH_BYTES, new_batch)))
+            yield Backlog(since, commits.until(until))
 
 
-def _room_after(store: Store, after: int, until: int, left: int) -> int:
+def _room_after(store: Store, after: int, until: int, left: int, new_batch: NewBatch) -> int:
     """What these commits leave of so many bytes. Raises FeedLost if they take more, or cannot be read."""
-    with closing(Commits(store, after, MOST_BATCH_BYTES)) as commits:
+    with closing(Commits(store, after, MOST_BATCH_BYTES, new_batch)) as commits:
         for commit in commits.until(until):
             if (left := left - commit_bytes(commit)) < 0:
                 raise FeedLost
@@ -75,7 +76,7 @@ def _room_after(store: Store, after: int, until: int, left: int) -> int:
 
 
 def commit_bytes(commit: Commit) -> int:
-    return sum([PAIR_BYTES + len(key) + len(value or b"") for _, writes in commit[1] for key, value, _ in writes])
+    return sum(PAIR_BYTES + len(key) + len(value or b"") for _, writes in commit[1] for key, value, _ in writes)
 
 
 def add_writes(core: TransactionCore, prefix: int, writes: Iterable[Write]) -> None:

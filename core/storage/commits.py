@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
 from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.storage.consumers import PREFIX as CATALOG_PREFIX
-from phantomdb.core.storage.feed import ROWS_PREFIX, open_feed
+from phantomdb.core.storage.feed import ROWS_PREFIX, NewBatch, open_feed
 from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.sharding.changes import BATCH_BYTES_MAX, Changes
 
@@ -33,9 +33,10 @@ def snapshot_of(store: Store, timestamp: int = 0) -> Snapshot:
 
 class Commits:
     """Reads on from the timestamp `after`, and keeps what it has yet to read. Raises FeedLost or SnapshotTooOld if
-    that is gone, or if a commit has more than `bytes_max`; after any error it can only be closed."""
+    that is gone, or if a commit has more than `bytes_max`; after any error it can only be closed. For `new_batch` see
+    open_feed()."""
 
-    def __init__(self, store: Store, after: int, bytes_max: int | None = None) -> None:
+    def __init__(self, store: Store, after: int, bytes_max: int | None = None, new_batch: NewBatch = list) -> None:
         self._store, self._position, bytes_max = store, after, bytes_max or BATCH_BYTES_MAX
         self._root = {prefix: Changes(store, bytes_max) for prefix in KEYSPACES}
         self._ahead: dict[int, tuple[int, list[Write]]] = {}  # read, but later than was asked for
@@ -46,7 +47,7 @@ class Commits:
                 self._kept = stack.enter_context(snapshot_of(store))
             # A node's log has a commit across groups in several entries; only the feed of rows puts them together.
             self._feeds = {
-                prefix: stack.enter_context(closing(open_feed(store, prefix, after, bytes_max)))
+                prefix: stack.enter_context(closing(open_feed(store, prefix, after, bytes_max, new_batch=new_batch)))
                 for prefix in (KEYSPACES if store.replica is None else (ROWS_PREFIX,))
             }
             stack.pop_all()

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Container, Iterator
+from collections.abc import Callable, Collection, Container, Generator, Iterator, Sequence
+from contextlib import closing
 from functools import partial
+from itertools import starmap
 from typing import TYPE_CHECKING, NamedTuple, Protocol, cast, runtime_checkable
 
 from phantomdb.core._ext.storage.engine import FeedCursor
@@ -21,6 +23,8 @@ WAIT_MS = 200  # longest wait without the GIL, so that Ctrl-C takes effect
 
 # Called with a timestamp, it names the areas whose changes the reader needs up to there; None: all.
 Wanted = Callable[[int], Collection[int] | None]
+Writes = Sequence[tuple[bytes, bytes | None, bytes | None]]  # of one commit, each as in Change
+NewBatch = Callable[[], object]  # see FeedCursor
 
 
 class Change(NamedTuple):
@@ -73,16 +77,18 @@ def open_feed(
     *,
     wanted: Wanted = lambda _until: None,
     prefixes: Container[bytes] | None = None,
+    new_batch: NewBatch = list,
 ) -> Feed:
     """A cursor before the first batch after `from_ts` (None: after now). It may leave out the changes of the areas of
-    keys that are not `wanted`, and of those whose id is not among `prefixes` when a batch is read."""
+    keys that are not `wanted`, and of those whose id is not among `prefixes` when a batch is read. `new_batch` makes
+    the collections for the commits that it reads from this process's own files."""
     store.check_usable()
     most_batch_bytes = most_batch_bytes or MOST_BATCH_BYTES
     if isinstance(store, RemoteLog):
         return store.remote_feed(prefix, from_ts, most_batch_bytes, wanted)
     if prefix == ROWS_PREFIX and prefixes is None:
         prefixes = _WantedIds(store, wanted)
-    open_own = partial(_own_cursor, store, prefix, from_ts, most_batch_bytes, prefixes)
+    open_own = partial(_own_cursor, store, prefix, from_ts, most_batch_bytes, prefixes, new_batch)
     if prefix != ROWS_PREFIX or (store.replica is None and store.engine.routing is None):
         return open_own()
     from phantomdb.core.storage.sharding.feed import ShardedFeed
@@ -102,11 +108,16 @@ class _WantedIds:
 
 
 def _own_cursor(
-    store: Store, prefix: int, from_ts: int | None, most_batch_bytes: int, prefixes: Container[bytes] | None
+    store: Store,
+    prefix: int,
+    from_ts: int | None,
+    most_batch_bytes: int,
+    prefixes: Container[bytes] | None,
+    new_batch: NewBatch,
 ) -> FeedCursor:
     while True:
         complete_from_ts = store.log_complete_from_ts
-        cursor = FeedCursor(store.engine, prefix, from_ts, complete_from_ts, most_batch_bytes)
+        cursor = FeedCursor(store.engine, prefix, from_ts, complete_from_ts, most_batch_bytes, new_batch)
         if store.log_complete_from_ts == complete_from_ts:  # else needed segments may be gone
             if prefixes is not None:
                 cursor.narrow(prefixes, ID_BYTES, WHOLE_BYTES if isinstance(prefixes, _WantedIds) else 0)
@@ -115,14 +126,20 @@ def _own_cursor(
 
 
 def batches_of(cursor: Feed, timeout_s: float | None) -> Iterator[Batch]:
+    """The commits_of() the cursor, as programs get them."""
+    with closing(commits_of(cursor, timeout_s)) as commits:
+        for timestamp, writes in commits:
+            yield Batch(timestamp, tuple(starmap(Change, writes)))
+
+
+def commits_of(cursor: Feed, timeout_s: float | None) -> Generator[tuple[int, Writes]]:
     """Yields the cursor's batches and waits for more; closes the cursor at the end."""
     try:
         last = time.monotonic()
         while True:
             batch = cursor.next_batch()
             if batch is not None:
-                timestamp, changes = batch
-                yield Batch(timestamp, tuple(Change(*change) for change in changes))
+                yield batch
                 last = time.monotonic()
                 continue
             left_ms = WAIT_MS

@@ -16,7 +16,7 @@ from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from hashlib import blake2b
-from itertools import accumulate
+from itertools import accumulate, islice
 from operator import xor
 from typing import TYPE_CHECKING, Any, Self
 
@@ -76,6 +76,7 @@ class ChangeStream:
         self._gives_new, self._gives_old = full_document in _WHEN_THERE, full_document_before_change in _WHEN_THERE
         self._await_s = AWAIT_S if max_await_time_ms is None else max_await_time_ms / 1000
         self._events: deque[tuple[Document, Mapping[str, Any]]] = deque()
+        self._steps: Iterator[bool] = iter(())  # each adds the events of one more change of the present batch
         since, self._behind = None, (0, 0, 0)  # the token of the last event seen
         if token is not None:
             self._behind = _read_token(token)
@@ -117,13 +118,16 @@ class ChangeStream:
         """The next event, or None after so many seconds."""
         deadline = None if timeout_s is None else time.monotonic() + timeout_s
         while not self._events:  # the pipeline may drop all events of a batch
+            if next(self._steps, False) or self._events:  # its end may add some, too
+                continue
             batch = self._rows.next(None if deadline is None else max(deadline - time.monotonic(), 0.0))
             if batch is None:
                 return None
-            self._take(batch)
+            self._steps = self._take(batch)
         event, self._token = self._events.popleft()
         if event.get("operationType") == "invalidate":
             self._events.clear()
+            self._steps = iter(())
             self.close()
         return event
 
@@ -138,20 +142,26 @@ class ChangeStream:
 
     # ---- events
 
-    def _take(self, batch: RowBatch) -> None:
+    def _take(self, batch: RowBatch) -> Iterator[bool]:
+        """Adds the events of a batch, and yields after each change, since a commit may be larger than memory."""
         count, seen, is_dropped = len(batch.changes), 0, False
-        sums = _checksums(batch.changes[:-1])
-        if batch.timestamp == self._behind[0] and sums[self._behind[1] :][:1] == [self._behind[2]]:
-            seen = self._behind[1]  # else the commit has another order now, and all its events come again
+        timestamp, position, checksum = self._behind
+        if batch.timestamp == timestamp and checksum in islice(
+            _checksums(batch.changes), position, min(position + 1, count)
+        ):
+            seen = position  # else the commit has another order now, and all its events come again
+        sums = islice(_checksums(batch.changes), 1, None)
         for position, change in enumerate(batch.changes, 1):
+            checksum = next(sums) if position < count else 0
             where = self._where(batch.timestamp, change.table)
             if position > seen and where is not None:
                 self._take_column_types(change.table)
                 if position < count:
-                    self._add(batch.timestamp, position, where, self._events_of(change), sums[position])
+                    self._add(batch.timestamp, position, where, self._events_of(change), checksum)
                 else:
                     self._add(batch.timestamp, _WHOLE, where, self._events_of(change))
                 is_dropped |= self._name is None and change.key is None
+            yield True
         if (
             is_dropped
             and not self._is_everywhere
@@ -297,11 +307,11 @@ def token_after(timestamp: int) -> Document:
     return _token(timestamp, _WHOLE)
 
 
-def _checksums(changes: Iterable[RowChange]) -> list[int]:
+def _checksums(changes: Iterable[RowChange]) -> Iterator[int]:
     """For each count of the first changes, from 0: a checksum of the set of their keys. The log, the tables and the
     groups may each give a commit in another order, so a position alone does not tell which changes were seen."""
     digests = (blake2b(repr((change.table.id, change.key)).encode(), digest_size=8).digest() for change in changes)
-    return list(accumulate(map(int.from_bytes, digests), xor, initial=0))
+    return accumulate(map(int.from_bytes, digests), xor, initial=0)
 
 
 def _token(timestamp: int, position: int, checksum: int = 0) -> Document:

@@ -20,6 +20,7 @@ from phantomdb.core.storage.commits import Commits, snapshot_of
 from phantomdb.core.storage.history import History, branch, history_of
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.query.catalog.keys import CATALOG_PREFIX
+from phantomdb.query.tables.changes import spilling_batch
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import Store
@@ -69,7 +70,7 @@ def commits_after(store: Store, history: History, series: str, position: int) ->
     if history.uploaded.get(series) != position and not _has_commit(store, position):
         return None
     try:
-        return Commits(store, position)
+        return Commits(store, position, new_batch=spilling_batch)
     except (FeedLost, SnapshotTooOld):
         return None
 
@@ -105,7 +106,7 @@ def _has_commit(store: Store, timestamp: int) -> bool | None:
         if timestamp >= now.timestamp:
             return timestamp == now.timestamp
         try:
-            with closing(Commits(store, timestamp - 1)) as commits:
+            with closing(Commits(store, timestamp - 1, new_batch=spilling_batch)) as commits:
                 return any(True for _ in commits.until(timestamp))
         except (FeedLost, SnapshotTooOld):
             return None

@@ -6,6 +6,9 @@ A name ends with the size of the file, so a listing shows an upload that broke o
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable, Iterator
+from mmap import ACCESS_READ, mmap
+from tempfile import SpooledTemporaryFile
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
 import lz4.frame
@@ -16,12 +19,15 @@ from phantomdb.core.errors import CorruptionError, NewerFormat
 from phantomdb.core.storage.commits import Commit
 from phantomdb.core.storage.options import StoredValue
 from phantomdb.core.storage.stored_options import StoredOptions
+from phantomdb.query.memory_account import claim_for
 
 if TYPE_CHECKING:
-    from phantomdb.backups.places import Place
+    from phantomdb.backups.places import Content, Place
 
 T = TypeVar("T")
 MAGIC, VERSION = b"PHBK", 4
+HEAD_BYTES = 9  # these two, and the checksum
+PIECE_BYTES = 8 << 20  # that are read at a time. A file of more than two is not made in memory
 BASE: Final = "base"
 PART: Final = "part"
 CHANGES: Final = "changes"
@@ -103,32 +109,91 @@ def file_named(name: str) -> File | None:
     return None if found is None else File(found[1], found[2], *map(int, found.group(3, 4, 5, 6)))
 
 
-def encoded(file: File, label: Label, content: object) -> tuple[File, bytes]:
-    """The file with its size, and its bytes. The checksum covers the name, so no file passes for another."""
-    body = lz4.frame.compress(msgspec.msgpack.encode((label, content)))
+def encoded(file: File, label: Label, content: object) -> tuple[File, Content]:
+    """The file with its size, and its bytes. Raises OutOfQueryMemory if a large one finds no room in the temporary
+    files."""
     version = 2  # earlier releases read all that they can
     if isinstance(content, Head) and content.runs:
         version = 4 if content.since else 3
-    data = MAGIC + bytes((version,)) + _checksum(file, body) + body
-    return file._replace(size=len(data)), data
+    claim, checksum = claim_for("backup"), _first_checksum(file)
+    try:
+        with SpooledTemporaryFile(2 * PIECE_BYTES, dir=claim.folder) as out:
+            out.write(bytes(HEAD_BYTES))
+            for piece in _compressed(_packed(label, content)):
+                checksum = crc32c_of(piece, checksum)
+                out.write(piece)
+            size = out.tell()
+            out.seek(0)
+            out.write(MAGIC + bytes((version,)) + checksum.to_bytes(4, "big"))
+            out.seek(0)
+            data = out.read() if size <= 2 * PIECE_BYTES else mmap(out.fileno(), 0, access=ACCESS_READ)
+    except OSError as error:
+        raise claim.file_error(error.errno or 0) from None
+    return file._replace(size=size), data
 
 
-def _checksum(file: File, body: bytes) -> bytes:
-    return int(crc32c_of(file.stem.encode() + body)).to_bytes(4, "big")
+def _packed(label: Label, content: object) -> Iterator[bytes]:
+    """The MessagePack of (label, content), in pieces: the writes of a commit may be more than memory holds."""
+    encode = msgspec.msgpack.Encoder().encode
+    if not isinstance(content, Changes):
+        yield encode((label, content))
+        return
+
+    def up_to_items(before: object, count: int) -> bytes:
+        """The encoding of a value that ends in an empty array, with the header of one that has `count` items."""
+        return encode(before)[:-1] + b"\xdd" + count.to_bytes(4, "big")
+
+    yield up_to_items((label, Changes(content.format, [])), len(content.commits))
+    for timestamp, keyspaces in content.commits:
+        yield up_to_items((timestamp, []), len(keyspaces))
+        for prefix, writes in keyspaces:
+            yield up_to_items((prefix, []), len(writes))
+            yield from map(encode, writes)
+
+
+def _compressed(pieces: Iterable[bytes]) -> Iterator[bytes]:
+    compressor = lz4.frame.LZ4FrameCompressor()
+    yield compressor.begin()
+    yield from filter(None, map(compressor.compress, pieces))
+    yield compressor.flush()
+
+
+def _first_checksum(file: File) -> int:
+    """The checksum covers the name before the body, so no file passes for another."""
+    return crc32c_of(file.stem.encode())
+
+
+def _is_head(data: bytes, checksum: int) -> bool:
+    return data[:4] == MAGIC and data[5:HEAD_BYTES] == checksum.to_bytes(4, "big")
+
+
+def _damaged(place: Place, file: File) -> CorruptionError:
+    return CorruptionError("a file of the backup is damaged", path=f"{place.name}/{file.name}")
+
+
+def require_intact(place: Place, file: File) -> None:
+    """Reads a file of this release piece by piece. Raises CorruptionError, FileMissing or StorageError."""
+    piece = place.read(file.name, 0, PIECE_BYTES)
+    head, checksum, size = piece[:HEAD_BYTES], crc32c_of(piece[HEAD_BYTES:], _first_checksum(file)), len(piece)
+    while len(piece) == PIECE_BYTES:
+        piece = place.read(file.name, size, PIECE_BYTES)
+        checksum, size = crc32c_of(piece, checksum), size + len(piece)
+    if not (_is_head(head, checksum) and 1 < head[4] <= VERSION):
+        raise _damaged(place, file)
 
 
 def read(place: Place, file: File, kind: type[T]) -> tuple[Label | None, T]:
     """Returns a file's label and content; a file of version 1 has no label. Raises CorruptionError, NewerFormat,
     FileMissing or StorageError."""
     data, path = place.read(file.name), f"{place.name}/{file.name}"
-    if data[:4] == MAGIC and data[5:9] == _checksum(file, body := data[9:]):
+    if _is_head(data, crc32c_of(body := data[HEAD_BYTES:], _first_checksum(file))):
         if data[4] > VERSION:
             raise NewerFormat(path=path)
         try:
             return _decoded(data[4], lz4.frame.decompress(body), kind)
         except (RuntimeError, msgspec.DecodeError):
             pass
-    raise CorruptionError("a file of the backup is damaged", path=path)
+    raise _damaged(place, file)
 
 
 def _decoded(version: int, packed: bytes, kind: type[T]) -> tuple[Label | None, T]:

@@ -9,6 +9,7 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from mmap import mmap
 from pathlib import Path
 from typing import Protocol, TypeVar
 from urllib.parse import parse_qsl, unquote, urlsplit
@@ -18,6 +19,7 @@ from phantomdb.core.storage.permissions import FOLDER_MODE, private_file
 from phantomdb.core.support import system
 
 T = TypeVar("T")
+Content = bytes | mmap  # of a file; a large one is mapped from a temporary file
 CONNECT_S, SILENCE_S = 5.0, 30.0
 PATIENCE_S = 900.0  # for one upload or download
 PAUSE_MIN_S, PAUSE_MAX_S = 0.5, 10.0
@@ -38,10 +40,10 @@ class Place(Protocol):
     def sizes(self) -> dict[str, int]:
         """The size of each file, by name."""
 
-    def read(self, name: str) -> bytes:
-        """Returns a file's content. Raises FileMissing if there is no such file."""
+    def read(self, name: str, start: int = 0, size: int | None = None) -> bytes:
+        """Returns a file's content, or at most `size` bytes of it. Raises FileMissing if there is no such file."""
 
-    def write(self, name: str, data: bytes) -> None:
+    def write(self, name: str, data: Content) -> None:
         """Writes a file so that it survives a loss of power. Raises DiskFull if the place has no room."""
 
     def remove(self, name: str) -> None:
@@ -92,11 +94,12 @@ class Folder:
                     sizes[name] = (self._path / name).stat().st_size
         return sizes
 
-    def read(self, name: str) -> bytes:
-        with _trying("read from", self):
-            return (self._path / name).read_bytes()
+    def read(self, name: str, start: int = 0, size: int | None = None) -> bytes:
+        with _trying("read from", self), (self._path / name).open("rb") as file:
+            file.seek(start)
+            return file.read(size)
 
-    def write(self, name: str, data: bytes) -> None:
+    def write(self, name: str, data: Content) -> None:
         # After a loss of power a file may have its size without its bytes, so it gets its name last.
         unfinished = self._path / f"{name}.tmp"
         with _trying("write to", self):
@@ -189,11 +192,12 @@ class Bucket:
         except OSError:  # the credentials may be good for one folder only
             return False
 
-    def read(self, name: str) -> bytes:
+    def read(self, name: str, start: int = 0, size: int | None = None) -> bytes:
         with _trying("read from", self), self._files.open_input_file(f"{self._path}/{name}") as file:
-            return bytes(file.read())
+            file.seek(min(start, file.size()))
+            return bytes(file.read(size))
 
-    def write(self, name: str, data: bytes) -> None:
+    def write(self, name: str, data: Content) -> None:
         with _trying("write to", self), self._files.open_output_stream(f"{self._path}/{name}", None) as file:
             file.write(data)
 
@@ -214,10 +218,10 @@ class Patient:
     def sizes(self) -> dict[str, int]:
         return self._repeated(self._place.sizes)
 
-    def read(self, name: str) -> bytes:
-        return self._repeated(lambda: self._place.read(name))
+    def read(self, name: str, start: int = 0, size: int | None = None) -> bytes:
+        return self._repeated(lambda: self._place.read(name, start, size))
 
-    def write(self, name: str, data: bytes) -> None:
+    def write(self, name: str, data: Content) -> None:
         self._place.write(name, data)
 
     def remove(self, name: str) -> None:

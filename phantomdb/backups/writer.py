@@ -25,6 +25,7 @@ from phantomdb.backups.files import (
     encoded,
     read,
     read_label,
+    require_intact,
 )
 from phantomdb.backups.parts import AskGroups, Order, Written, part_of, root_parts, sharded_ids
 from phantomdb.core.errors import (
@@ -43,6 +44,8 @@ from phantomdb.core.storage.limits import FORMAT_OF_BACKLOGS
 from phantomdb.core.storage.sharding.pages import groups_of
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS
 from phantomdb.core.storage.timestamps import clock_ts
+from phantomdb.query.errors import OutOfQueryMemory
+from phantomdb.query.tables.changes import spilling_batch
 
 if TYPE_CHECKING:
     from phantomdb.backups.places import Place
@@ -69,7 +72,7 @@ def _in_files(source: Iterable[Commit]) -> Iterator[list[Commit]]:
             if (size := size + commit_bytes(commit)) >= FILE_BYTES:
                 yield commits
                 commits, size = [], 0
-    except FeedLost:  # the commits before one that is too large stay restorable
+    except (FeedLost, OutOfQueryMemory):  # the commits before one that is too large stay restorable
         if commits:
             yield commits
         raise
@@ -138,7 +141,7 @@ class Writer:
     def _begin_series(self) -> None:
         with snapshot_of(self._store) as now:
             self._series, self._position = new_id(), now.timestamp
-            self._commits = Commits(self._store, now.timestamp)
+            self._commits = Commits(self._store, now.timestamp, new_batch=spilling_batch)
         self._predecessor = self._own_contents().newest
         self._owners[-1] = replace(self._owners[-1], series=(*self._owners[-1].series, self._series))
 
@@ -245,7 +248,7 @@ class Writer:
     def _read_back(self, file: File) -> None:
         """Older backups are removed on the strength of newer ones, so a file counts only once it has been read."""
         try:
-            read_label(self._place, file)
+            require_intact(self._place, file)
         except CorruptionError:
             self._place.remove(file.name)
             raise StorageError(f"{self._place.name} has damaged {file.name} in storing it") from None
@@ -328,7 +331,7 @@ class Writer:
         """A base has none while the cluster may have a node that could not go on with it."""
         if self._store.allowed_format() < FORMAT_OF_BACKLOGS:
             return nullcontext(Backlog(until, ()))
-        return backlog_of(self._store, until)
+        return backlog_of(self._store, until, spilling_batch)
 
     def _write_parts(self, file: File, backlog: Backlog, ask: AskGroups | None) -> Iterator[tuple[File, int]]:
         """Yields each part when it is written, with the hash slots of its run. Those of the root's run are 0."""

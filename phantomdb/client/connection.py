@@ -215,6 +215,7 @@ class Connection:
                 "settings": session.settings,
                 "arrow": True,
                 "json_text": True,
+                "parts": True,
                 "resumes": resumes or self._is_in_doubt,
                 "resends_sql": resumes and is_sql and not self._is_in_doubt,
                 "borrowed": self.is_borrowed,

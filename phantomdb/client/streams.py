@@ -27,7 +27,7 @@ from phantomdb.query.consumers.batches import ConsumerBatch, RunsSql
 from phantomdb.query.live.queries import LiveUpdate, RowStep, converted_update
 from phantomdb.query.notifications.messages import Notification
 from phantomdb.query.plugins.responses import GraphqlResponse
-from phantomdb.query.tables.changes import RowBatch, RowChange, converted
+from phantomdb.query.tables.changes import RowBatch, RowChange, in_form
 from phantomdb.query.values import Type
 from phantomdb.query.values.outputs import python_rows_of_documents
 
@@ -57,8 +57,8 @@ class Feed(Generic[T]):
         """Begins at the server, after `position`; returns the subscription's number."""
         raise NotImplementedError
 
-    def read(self, item: object) -> T:
-        """Decodes an item, and moves `position` past it."""
+    def read(self, item: object) -> T | None:
+        """Decodes an item, and moves `position` past it. None: it is a part, and the next item has more."""
         raise NotImplementedError
 
     def describe(self, about: tuple[Sequence[str], Sequence[list[object]]]) -> None:
@@ -90,7 +90,9 @@ class Feed(Generic[T]):
             if answer.item is not None:
                 if answer.position is not None:
                     self.describe(answer.position)
-                return self.read(answer.item)
+                if (item := self.read(answer.item)) is not None:
+                    return item
+                continue
             if answer.position is not None:  # or a quiet table's last change would become too old
                 self.position = answer.position
             if deadline is not None and time.monotonic() >= deadline:
@@ -172,7 +174,7 @@ class CommitFeed(Feed[T]):
     """Its position is the timestamp of a commit, and the last of its arguments."""
 
     def __init__(
-        self, call: tuple[object, ...], since: int | None, batch_of: Callable[[Any], T], timeout_s: float | None
+        self, call: tuple[object, ...], since: int | None, batch_of: Callable[[Any], T | None], timeout_s: float | None
     ) -> None:
         super().__init__(timeout_s)
         self._call, self.position, self._batch_of = call, since, batch_of
@@ -182,16 +184,37 @@ class CommitFeed(Feed[T]):
             self.position = await value_of(connection, "timestamp")
         return Subscribed.of(await connection.call("subscribe", *self._call, self.position)).subscription
 
-    def read(self, item: Any) -> T:
-        self.position, *_ = item
-        return self._batch_of(item)
+    def read(self, item: Any) -> T | None:
+        if (batch := self._batch_of(item)) is not None:
+            self.position = item[0]
+        return batch
+
+
+class _RowParts:
+    """Joins the parts in which a large batch of row changes comes. Each subscription needs a new one."""
+
+    def __init__(self) -> None:
+        self._changes: list[RowChange] = []
+
+    def add(self, item: list[Any]) -> RowBatch | None:
+        """Returns the batch once it is whole."""
+        timestamp, tables, changes, *has_more = item
+        self._changes += _row_changes_of(tables, changes)
+        if has_more:
+            return None
+        batch, self._changes = RowBatch(timestamp, tuple(self._changes)), []
+        return batch
 
 
 class RowFeed(CommitFeed[RowBatch]):
     """The changes of rows. It names a position only to resume: under row security, any position takes the right to read
     the past."""
 
+    def __init__(self, tables: list[str] | None, since: int | None, timeout_s: float | None) -> None:
+        super().__init__(("changes", tables), since, _RowParts().add, timeout_s)
+
     async def subscribe(self, connection: Connection) -> int:
+        self._batch_of = _RowParts().add
         if self.position is not None:
             return await super().subscribe(connection)
         position = await value_of(connection, "timestamp")
@@ -214,7 +237,7 @@ class ConsumerFeed(Feed[ConsumerBatch[R]]):
         return super().of(owner)
 
     async def subscribe(self, connection: Connection) -> int:
-        since = self.position or self._since
+        since, self._parts = self.position or self._since, _RowParts()
         answer = await connection.call("subscribe", "consumer", self._name, self._tables, since)
         return Subscribed.of(answer).subscription
 
@@ -225,8 +248,9 @@ class ConsumerFeed(Feed[ConsumerBatch[R]]):
                 break
         return batch
 
-    def read(self, item: Any) -> ConsumerBatch[R]:
-        return ConsumerBatch(*row_batch_of(item), self._name, self._database, self._source)
+    def read(self, item: Any) -> ConsumerBatch[R] | None:
+        batch = self._parts.add(item)
+        return None if batch is None else ConsumerBatch(*batch, self._name, self._database, self._source)
 
 
 def keys_feed(from_ts: int | None, *, timeout_s: float | None) -> Feed[Batch]:
@@ -238,7 +262,7 @@ def changes_feed(
 ) -> Feed[RowBatch] | Feed[ConsumerBatch[object]]:
     tables = None if tables is None else list(tables)
     if consumer is None:
-        return RowFeed(("changes", tables), since, row_batch_of, timeout_s)
+        return RowFeed(tables, since, timeout_s)
     return ConsumerFeed(consumer, tables, since, timeout_s)
 
 
@@ -374,9 +398,8 @@ def live_update_of(message: list[Any]) -> LiveUpdate:
     )
 
 
-def row_batch_of(message: list[Any]) -> RowBatch:
-    """The tables in the batch have only their id, name and columns."""
-    timestamp, tables, changes = message
+def _row_changes_of(tables: list[Any], changes: list[Any]) -> Iterator[RowChange]:
+    """The tables of the changes have only their id, name and columns."""
     by_id = {
         number: SimpleNamespace(
             id=number,
@@ -385,17 +408,12 @@ def row_batch_of(message: list[Any]) -> RowBatch:
         )
         for number, name, columns in tables
     }
-    batch = RowBatch(
-        timestamp,
-        tuple(
-            [
-                RowChange(
-                    by_id[table],  # type: ignore[arg-type]
-                    *(None if part is None else tuple(part) for part in (key, old, new)),
-                )
-                for table, key, old, new in changes
-            ]
-        ),
+    as_documents = (
+        RowChange(
+            by_id[table],  # type: ignore[arg-type]
+            *(None if part is None else tuple(part) for part in (key, old, new)),
+        )
+        for table, key, old, new in changes
     )
     keys = {-number: [column.type for column in entry.columns] for number, entry in by_id.items() if number < 0}
-    return converted(batch, python_rows_of_documents, lambda table: keys.get(table.id, ()))
+    return in_form(as_documents, python_rows_of_documents, lambda table: keys.get(table.id, ()))

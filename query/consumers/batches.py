@@ -25,7 +25,7 @@ class ConsumerBatch(Generic[R]):
     __slots__ = ("_source", "changes", "consumer", "database", "timestamp")
 
     def __init__(
-        self, timestamp: int, changes: tuple[RowChange, ...], consumer: str, database: str, source: RunsSql[R]
+        self, timestamp: int, changes: Sequence[RowChange], consumer: str, database: str, source: RunsSql[R]
     ) -> None:
         self.timestamp, self.changes, self.consumer, self.database = timestamp, changes, consumer, database
         self._source = source

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from functools import partial
+from itertools import chain
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from phantomdb.core._ext.storage.engine import KeySpace
@@ -15,8 +16,8 @@ from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.query.consumers import positions
 from phantomdb.query.consumers.batches import ConsumerBatch, RunsSql
 from phantomdb.query.consumers.tables import NamedTables
-from phantomdb.query.errors import ReadOnlyTransaction
-from phantomdb.query.tables.changes import RowBatch, RowChange, converted
+from phantomdb.query.errors import OutOfQueryMemory, ReadOnlyTransaction
+from phantomdb.query.tables.changes import RowBatch, RowChange, collected, converted
 from phantomdb.query.tables.subscription import Subscription
 
 if TYPE_CHECKING:
@@ -121,8 +122,9 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
         try:
             with self._explained():
                 batch = self._next_commit(reached_ts)
-        except BaseException:
-            if self._changes.is_closed:
+            batch = None if batch is None else converted(batch, self._form)
+        except BaseException as error:
+            if self._changes.is_closed or isinstance(error, OutOfQueryMemory):  # a batch may be taken
                 self.close()
             raise
         if batch is None:
@@ -131,8 +133,7 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
             batch = RowBatch(reached_ts, ())
         self._require_all_named(batch.timestamp)
         self._delivered_ts = batch.timestamp
-        changes = converted(batch, self._form).changes
-        return ConsumerBatch(batch.timestamp, changes, self._name, self._session.name, self._source)
+        return ConsumerBatch(batch.timestamp, batch.changes, self._name, self._session.name, self._source)
 
     def _require_all_named(self, timestamp: int) -> None:
         """Ends the stream if a later subscription has added tables to the consumer before this commit."""
@@ -188,13 +189,15 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
         timestamp = commit.timestamp
         left = {number for name, number in before.items() if tables.ids.get(name) != number}
         come = {number for name, number in tables.ids.items() if before.get(name) != number}
-        emptied = tuple([RowChange(tables.table(number, timestamp - 1), None, None, None) for number in sorted(left)])
+        emptied: Sequence[RowChange] = tuple(
+            [RowChange(tables.table(number, timestamp - 1), None, None, None) for number in sorted(left)]
+        )
         with closing(self._changes) as old:
             emptied = old._shown(RowBatch(timestamp, emptied))
             self._subscribe(timestamp)
-        filled = self._changes._shown(RowBatch(timestamp, tuple(tables.rows(sorted(come), timestamp))))
-        others = [change for change in commit.changes if change.table.id not in left]
-        return RowBatch(timestamp, (*emptied, *others, *filled))
+        filled = self._changes._shown(RowBatch(timestamp, collected(tables.rows(sorted(come), timestamp))))
+        others = (change for change in commit.changes if change.table.id not in left)
+        return RowBatch(timestamp, collected(chain(emptied, others, filled)))
 
     def _due(self) -> None:
         """The hub calls this every second, since commits of other tables wake nobody."""

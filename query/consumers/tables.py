@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import closing, suppress
-from itertools import starmap
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import FeedLost
-from phantomdb.core.storage.feed import MOST_BATCH_BYTES, Batch, Change, open_feed
+from phantomdb.core.storage.feed import MOST_BATCH_BYTES
+from phantomdb.query._ext.rows.spilling import size_of
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY
 from phantomdb.query.errors import UndefinedTable, WrongObjectType
-from phantomdb.query.tables.changes import CHANGE_BYTES, RowChange, RowDecoder
-from phantomdb.query.tables.reader import StoredRows
+from phantomdb.query.tables.changes import CHANGE_BYTES, RowChange, RowDecoder, spilling_feed
+from phantomdb.query.tables.reader import StoredRows, is_partial
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.objects import Table
@@ -56,20 +56,21 @@ class NamedTables:
             for number in filter(earlier.get, numbers):
                 layout = self._engine.tables.layouts.of(table := self.table(number, timestamp))
                 for key, record in snapshot.scan(*layout.range()):
-                    if (size := size + CHANGE_BYTES + len(record)) > MOST_BATCH_BYTES:
-                        raise FeedLost(f'the table that has got the name "{table.name}" is too large for a batch')
                     row = StoredRows(snapshot).decode(layout, key, record)
+                    size += CHANGE_BYTES + (size_of(row) if is_partial(record) else len(record))  # with large values
+                    if size > MOST_BATCH_BYTES:
+                        raise FeedLost(f'the table that has got the name "{table.name}" is too large for a batch')
                     yield RowChange(table, layout.key_values(key, row), None, row)
         if created := [number for number in numbers if earlier.get(number) is None]:
             yield from self._first_rows(created, timestamp)
 
-    def _first_rows(self, numbers: list[int], timestamp: int) -> list[RowChange]:
-        with closing(open_feed(self._engine.store, ROWS_PREFIX, timestamp - 1, wanted=lambda _until: numbers)) as feed:
+    def _first_rows(self, numbers: list[int], timestamp: int) -> Iterable[RowChange]:
+        with closing(spilling_feed(self._engine.store, ROWS_PREFIX, timestamp - 1, lambda _until: numbers)) as feed:
             if (found := feed.next_batch()) is None or found[0] != timestamp:
                 return []
             with closing(RowDecoder(self._engine.tables, feed, numbers, True, timestamp - 1)) as decoder:
-                changes = decoder.decode(Batch(timestamp, tuple(starmap(Change, found[1]))))
-        return [change for change in changes if change.key is not None]
+                changes = decoder.decode(*found)
+        return (change for change in changes if change.key is not None)
 
     def _commits(self, after_ts: int, first: bytes | None, until_ts: int, last: bytes | None) -> Iterator[int]:
         """The commits that have changed the catalog's version from `first` to `last`, in order, by bisection."""

@@ -17,11 +17,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
+from itertools import chain
 from typing import TYPE_CHECKING, cast
 
 from phantomdb.core.errors import FeedLost, SnapshotTooOld
 from phantomdb.core.storage.timestamps import moment_of
 from phantomdb.core.storage.transactions import KeyTransaction
+from phantomdb.query._ext.rows.spilling import KeyCounts
 from phantomdb.query.access.past import lost_columns, withheld_columns
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.catalog.rights import rights_of
@@ -29,7 +31,7 @@ from phantomdb.query.enforcement.rows import masking, row_test
 from phantomdb.query.enforcement.visible_rows import VisibleRows, outdated
 from phantomdb.query.errors import InsufficientPrivilege, QueryError
 from phantomdb.query.feeds.hub import ChangeStream
-from phantomdb.query.tables.changes import RowBatch, RowChange, TransientChange
+from phantomdb.query.tables.changes import PURPOSE, RowBatch, RowChange, TransientChange, collected
 from phantomdb.query.tables.rows import HIDDEN, RowTransaction
 
 if TYPE_CHECKING:
@@ -149,26 +151,24 @@ class GuardedChanges(ChangeStream):
                 if changes or (not batch.changes and self._tells_definitions):
                     return RowBatch(batch.timestamp, changes)
 
-    def _shown(self, batch: RowBatch) -> tuple[RowChange, ...]:
+    def _shown(self, batch: RowBatch) -> Sequence[RowChange]:
         renewed = self._follow_rules(batch.timestamp - 1)  # the batch may lack the changes of their new inputs
         catalog = self._catalog
-        changes = [change for change in batch.changes if self._tables is None or change.table.id in self._tables]
+        changes = (change for change in batch.changes if self._tables is None or change.table.id in self._tables)
         rights = self._session.identity.limited_rights(catalog)
         if rights is None:  # a table that had policies may have been dropped since
-            return tuple(
-                [
-                    change
-                    for change in changes
-                    if change.key is None
-                    or not (change.table.has_row_security and catalog.get(change.table.id) is None)
-                ]
+            return collected(
+                change
+                for change in changes
+                if change.key is None or not (change.table.has_row_security and catalog.get(change.table.id) is None)
             )
         with ExitStack() as snapshots:
             commit = _Commit(self._session, rights, catalog, batch.timestamp, snapshots)
+            revealed: list[RowChange] = []
             for number, visible in self._visible.items():
                 if visible.inputs and (number in renewed or visible.is_touched_by(batch.changes)):
-                    changes += commit.revealed(visible, batch.changes)
-            return tuple(filter(None, map(commit.shown, changes)))
+                    revealed += commit.revealed(visible, batch.changes)
+            return collected(filter(None, map(commit.shown, chain(changes, revealed))))
 
 
 @contextmanager
@@ -213,7 +213,10 @@ class _Commit:
         table, rows = visible.table, self._rows_at(self._timestamp)
         keys = visible.keys(self._rows_at(self._timestamp - 1)) ^ visible.keys(rows)
         layout = rows.layout(table.id)
-        changed = {repr(change.key) for change in changes if change.table.id == table.id}  # values may be lists
+        changed: KeyCounts[str] = KeyCounts(PURPOSE)
+        for change in changes:
+            if change.table.id == table.id:
+                changed.add(repr(change.key))  # values may be lists
         found: list[RowChange] = []
         for row_key in sorted(keys):
             row = rows.get(layout, row_key)

@@ -18,19 +18,29 @@ from __future__ import annotations
 import threading
 import time
 from collections import defaultdict, deque
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
+from itertools import islice
 from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import DatabaseClosed, FeedLost, GroupUnavailable, PhantomError, SnapshotTooOld
-from phantomdb.core.storage.feed import WAIT_MS, Batch, Change, Wanted, open_feed
+from phantomdb.core.storage.feed import WAIT_MS, Wanted, Writes
 from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY
 from phantomdb.query.catalog.objects import Table
-from phantomdb.query.errors import QueryError
+from phantomdb.query.errors import OutOfQueryMemory, QueryError
 from phantomdb.query.indexes.keys import Row, picker
 from phantomdb.query.plans.evaluate import Evaluator, compile_expression
-from phantomdb.query.tables.changes import RowBatch, RowChange, RowDecoder, TransientChange, converted, watch_rows
+from phantomdb.query.tables.changes import (
+    RowBatch,
+    RowChange,
+    RowDecoder,
+    TransientChange,
+    converted,
+    selected,
+    spilling_feed,
+    watch_rows,
+)
 from phantomdb.query.tables.subscription import Subscription
 from phantomdb.query.values.outputs import stored_rows
 
@@ -182,27 +192,27 @@ class ChangeHub:
     def _loop(self, reader: FeedReader) -> None:
         try:
             while self._has_subscribers():
-                batch = None
+                timestamp = None  # of a commit that was read
                 try:
                     version = self._catalog_keys.get(VERSION_KEY)  # first, so that it is no newer than now_ts
                     now_ts, self._hurry = self.tables.store.now(), reader.hurry
-                    batch = reader.next()
-                    if batch is not None:
-                        self._publish(reader, batch)
+                    timestamp, writes = reader.next() or (None, ())
+                    if timestamp is not None:
+                        self._publish(reader, timestamp, writes)
                     else:
                         self._tell_definitions(version, now_ts)
                     self._tell_watchers()
-                    self._note_notified(now_ts if batch is None else batch.timestamp)
-                    if batch is None:
+                    self._note_notified(now_ts if timestamp is None else timestamp)
+                    if timestamp is None:
                         reader.wait()
-                except (SnapshotTooOld, FeedLost):  # behind the retention window, or a huge commit
+                except (SnapshotTooOld, FeedLost, OutOfQueryMemory):  # behind the retention window, or a huge commit
                     reader.close()
                     reader = self._open_reader()
                     self._start_anew(reader.position_ts)
                 except GroupUnavailable as error:
-                    self._fail_sharded(error, reader.reached_ts if batch is None else batch.timestamp - 1)
-                    if batch is not None:  # its old rows could not be read, so nobody has got it
-                        self._start_anew(batch.timestamp)
+                    self._fail_sharded(error, reader.reached_ts if timestamp is None else timestamp - 1)
+                    if timestamp is not None:  # its old rows could not be read, so nobody has got it
+                        self._start_anew(timestamp)
         except DatabaseClosed:
             self._fail(DatabaseClosed())
         except PhantomError as error:  # every subscriber must learn of it
@@ -226,24 +236,24 @@ class ChangeHub:
             self._runner = None  # the next subscriber starts another
             return False
 
-    def _publish(self, reader: FeedReader, batch: Batch) -> None:
+    def _publish(self, reader: FeedReader, timestamp: int, writes: Writes) -> None:
         with self._mutex:  # subscribers that arrive later do not wait for this batch
-            self._position_ts = batch.timestamp
+            self._position_ts = timestamp
             wanted, streams = self._wanted, list(self._streams)
-        changes = reader.decode(batch, wanted)
+        changes = reader.decode(timestamp, writes, wanted)
         if not changes:
             return
-        row_batch = RowBatch(batch.timestamp, changes)
+        row_batch, rest = RowBatch(timestamp, changes), iter(changes)
         outdated: set[Watcher] = set()
-        for start in range(0, len(changes), MOST_AT_ONCE):  # releases the lock between portions
+        for _ in range(0, len(changes), MOST_AT_ONCE):  # releases the lock between portions
             with self._mutex:
-                for change in changes[start : start + MOST_AT_ONCE]:
+                for change in islice(rest, MOST_AT_ONCE):
                     if (watched := self._watched.get(change.table.id)) is not None:
                         watched.collect(change, outdated)
         for stream in streams:
             stream._put(row_batch)
         for watcher in outdated:
-            watcher._outdated(batch.timestamp)
+            watcher._outdated(timestamp)
 
     def _tell_definitions(self, version: bytes | None, now_ts: int) -> None:
         """Tells the streams that ask for it that the catalog has changed, after all earlier changes of rows."""
@@ -304,7 +314,7 @@ class FeedReader:
     """The feed of all rows, with each row's previous state."""
 
     def __init__(self, tables: TableStore, wanted: Wanted, prefix: int = ROWS_PREFIX) -> None:
-        self._cursor = open_feed(tables.store, prefix, None, wanted=wanted)
+        self._cursor = spilling_feed(tables.store, prefix, None, wanted)
         self.position_ts, self.hurry = self._cursor.position_ts, self._cursor.hurry
         self._decoder = RowDecoder(tables, self._cursor, (), True, self.position_ts)
 
@@ -312,18 +322,17 @@ class FeedReader:
     def reached_ts(self) -> int:
         return self._cursor.position_ts
 
-    def next(self) -> Batch | None:
+    def next(self) -> tuple[int, Writes] | None:
         """Returns the next batch, or None if there is none yet."""
-        batch = self._cursor.next_batch()
-        return None if batch is None else Batch(batch[0], tuple([Change(*change) for change in batch[1]]))
+        return self._cursor.next_batch()
 
     def wait(self) -> None:
         """Waits until something is committed, or for a while."""
         self._cursor.wait(WAIT_MS)
 
-    def decode(self, batch: Batch, wanted: frozenset[int] | None) -> tuple[RowChange, ...]:
+    def decode(self, timestamp: int, writes: Writes, wanted: frozenset[int] | None) -> Sequence[RowChange]:
         self._decoder.wanted = wanted
-        return self._decoder.decode(batch)
+        return self._decoder.decode(timestamp, writes)
 
     def close(self) -> None:
         self._decoder.close()
@@ -490,9 +499,9 @@ class ChangeStream(Subscription[RowBatch]):
 
     def _put(self, batch: RowBatch) -> None:
         """Called by the hub with each batch."""
-        changes = batch.changes
-        if self._wanted is not None and changes:
-            changes = tuple([change for change in changes if change.table.id in self._wanted])
+        changes, wanted = batch.changes, self._wanted
+        if wanted is not None and changes:
+            changes = selected(changes, lambda change: change.table.id in wanted)
             if not changes:
                 return
             if len(changes) < len(batch.changes):
@@ -517,8 +526,12 @@ class ChangeStream(Subscription[RowBatch]):
         self._queued_after_ts = until_ts
 
     def _take(self) -> RowBatch | None:
-        batch = self._take_stored()
-        return None if batch is None else converted(batch, self._form)
+        try:
+            batch = self._take_stored()
+            return None if batch is None else converted(batch, self._form)
+        except OutOfQueryMemory:  # a batch may be taken, so the stream cannot go on
+            self.close()
+            raise
 
     def _take_stored(self) -> RowBatch | None:
         """Returns the next batch with its values as they are stored, or None. Raises FeedLost if the subscriber was too
@@ -548,11 +561,11 @@ class ChangeStream(Subscription[RowBatch]):
                     self._wake()
                 if self._has_transients or TransientChange not in map(type, batch.changes):
                     return batch
-                if lasting := tuple([change for change in batch.changes if type(change) is not TransientChange]):
+                if lasting := selected(batch.changes, lambda change: type(change) is not TransientChange):
                     return RowBatch(batch.timestamp, lasting)
         return None
 
-    def _shown(self, batch: RowBatch) -> tuple[RowChange, ...]:
+    def _shown(self, batch: RowBatch) -> Sequence[RowChange]:
         """What the subscriber may see of a batch."""
         return batch.changes
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from typing_extensions import Buffer
 
     from phantomdb.core._ext.storage.transactions import TransactionScan
-    from phantomdb.core.storage.feed import Batch
+    from phantomdb.core.storage.feed import Writes
 
 KEY, RANGE = -1, -2
 ALL_KEYS = Dependency(RANGE, (), (b"", None), None)
@@ -59,9 +59,9 @@ class KeyHub(ChangeHub):
     def _open_reader(self) -> FeedReader:
         return FeedReader(self.tables, lambda _until: None, KV_PREFIX)
 
-    def _publish(self, reader: FeedReader, batch: Batch) -> None:
+    def _publish(self, reader: FeedReader, timestamp: int, writes: Writes) -> None:
         outdated: set[Watcher] = set()
-        for key, _, stop in batch.changes:
+        for key, _, stop in writes:
             with self._mutex:
                 if (keys := self._watched.get(KEY)) is not None:  # a deleted range concerns all, as TRUNCATE does
                     outdated.update(keys.by_dependency.get(_on_key(key), ()) if stop is None else keys.all())
@@ -70,7 +70,7 @@ class KeyHub(ChangeHub):
                         if stop is not None or _has(dependency, key):
                             outdated |= watchers
         for watcher in outdated:
-            watcher._outdated(batch.timestamp)
+            watcher._outdated(timestamp)
 
 
 def _has(keys: Dependency, key: bytes) -> bool:

@@ -10,23 +10,29 @@ it (sweep.py). A row is known by its primary key, so one that only gets another 
 
 The catalog seldom changes: while its version row is the same, the catalog of the previous batch still holds. Otherwise
 the catalog as of the batch is read; a feed that has fallen behind the retention window can no longer do so and fails.
+
+A commit may be larger than memory. So its writes, their grouping by row, their order and the changes are all held in
+collections that draw on the account of memory, and spill (query/_ext/rows/spilling/).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Sequence
-from itertools import groupby
-from operator import attrgetter, itemgetter
-from typing import TYPE_CHECKING, NamedTuple, cast
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from functools import reduce
+from itertools import chain, groupby
+from operator import attrgetter, eq, itemgetter
+from typing import TYPE_CHECKING, NamedTuple, cast, overload
 
-from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
 from phantomdb.core.errors import FeedLost, SnapshotTooOld
-from phantomdb.core.storage.feed import Batch, Feed, batches_of, open_feed
+from phantomdb.core.storage.feed import Feed, Wanted, Writes, commits_of, open_feed
+from phantomdb.query._ext.rows.spilling import KeyedSpool, Sorter, Spool, size_of
 from phantomdb.query._ext.rows.writing import read_marks
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY, id_prefix
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.indexes.keys import ID_BYTES, Row
+from phantomdb.query.memory_account import FREE_BYTES
 from phantomdb.query.tables.layout import TableLayout
 from phantomdb.query.tables.old_rows import OldRows
 from phantomdb.query.tables.reader import StoredRows, is_partial
@@ -37,8 +43,10 @@ from phantomdb.query.values.outputs import Form
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.sharding.feed import ShardedFeed
+    from phantomdb.core.storage.store import Store
 
 CHANGE_BYTES = 400  # of a decoded change in memory, beside its values
+PURPOSE = "commit"  # its holder in pg_stat_memory
 
 
 class RowChange(NamedTuple):
@@ -72,13 +80,78 @@ class TransientChange(RowChange):
     __slots__ = ()
 
 
+# Whether a change is transient, and its fields. Unlike a named tuple, size_of() measures this.
+_Plain = tuple[bool, tuple[Table, tuple[Value, ...] | None, Row | None, Row | None]]
+
+
+def _plain(change: RowChange) -> _Plain:
+    return type(change) is TransientChange, change[:]
+
+
+def _of_plain(plain: _Plain) -> RowChange:
+    return (TransientChange if plain[0] else RowChange)(*plain[1])
+
+
+class SpooledChanges(Sequence[RowChange]):
+    """The changes of a large commit, which may be in a temporary file. It can be read like their tuple, by any
+    thread."""
+
+    def __init__(self, changes: Iterable[RowChange]) -> None:
+        self._spool: Spool[_Plain] = Spool(PURPOSE)
+        for change in changes:
+            self._spool.append(_plain(change))
+
+    def __len__(self) -> int:
+        return len(self._spool)
+
+    def __iter__(self) -> Iterator[RowChange]:
+        return map(_of_plain, self._spool)
+
+    @overload
+    def __getitem__(self, index: int) -> RowChange: ...
+    @overload
+    def __getitem__(self, index: slice) -> tuple[RowChange, ...]: ...
+    def __getitem__(self, index: int | slice) -> RowChange | tuple[RowChange, ...]:
+        if isinstance(index, slice):
+            return tuple([self[at] for at in range(len(self))[index]])
+        return _of_plain(self._spool[index])
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, tuple | SpooledChanges) and len(self) == len(other) and all(map(eq, self, other))
+
+    def __hash__(self) -> int:
+        return hash(tuple(self))
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return tuple, (list(self),)
+
+    def __repr__(self) -> str:
+        return f"<{len(self):,} changes>"
+
+
+def collected(changes: Iterable[RowChange]) -> Sequence[RowChange]:
+    """A tuple of the changes, or SpooledChanges if they are too large to go uncounted. Raises OutOfQueryMemory if the
+    temporary files have no room."""
+    first, size, rest = [], 0, iter(changes)
+    for change in rest:
+        first.append(change)
+        if (size := size + size_of(change[:])) > FREE_BYTES:
+            return SpooledChanges(chain(first, rest))
+    return tuple(first)
+
+
+def selected(changes: Sequence[RowChange], is_kept: Callable[[RowChange], bool]) -> Sequence[RowChange]:
+    """The changes that pass a test. If all do, their readers share them."""
+    return changes if all(map(is_kept, changes)) else collected(filter(is_kept, changes))
+
+
 class RowBatch(NamedTuple):
     """The changes of one commit. Each row appears once, with its final state, at the position of its first change.
     In a table that no consumer follows, that order is known only to the log of one store, and is otherwise that of the
     keys. `timestamp` is the token to resume from."""
 
     timestamp: int
-    changes: tuple[RowChange, ...]
+    changes: Sequence[RowChange]
 
 
 def key_types(table: Table) -> list[Type]:
@@ -88,23 +161,36 @@ def key_types(table: Table) -> list[Type]:
 
 def converted(batch: RowBatch, form: Form, types_of_key: Callable[[Table], Sequence[Type]] = key_types) -> RowBatch:
     """The batch with its keys and rows in a form of query/values/outputs.py."""
-    changes: list[RowChange] = []
-    for table, group in groupby(batch.changes, attrgetter("table")):
+    return RowBatch(batch.timestamp, collected(in_form(batch.changes, form, types_of_key)))
+
+
+def in_form(
+    changes: Iterable[RowChange], form: Form, types_of_key: Callable[[Table], Sequence[Type]]
+) -> Iterator[RowChange]:
+    """The changes of converted(), one by one."""
+    for table, group in groupby(changes, attrgetter("table")):
         convert = form([column.type for column in table.columns])
         if convert is None:
-            changes += group
+            yield from group
             continue
         convert_key = form(types_of_key(table))
-        changes += [
-            RowChange(
+        for _, key, old, new in group:
+            yield RowChange(
                 table,
                 key if key is None or convert_key is None else convert_key(key, HIDDEN),
                 old and convert(old, HIDDEN),
                 new and convert(new, HIDDEN),
             )
-            for _, key, old, new in group
-        ]
-    return RowBatch(batch.timestamp, tuple(changes))
+
+
+def spilling_batch() -> Spool[object]:
+    """A collection for the writes of a commit, which draws on the account of memory."""
+    return Spool(PURPOSE)
+
+
+def spilling_feed(store: Store, prefix: int, since: int | None, wanted: Wanted) -> Feed:
+    """open_feed() with a spilling_batch() for each commit."""
+    return open_feed(store, prefix, since, wanted=wanted, new_batch=spilling_batch)
 
 
 def watch_rows(
@@ -120,30 +206,45 @@ def watch_rows(
     followed by live ones. Nothing committed after this call is missed. Ends after `timeout_s` without a commit; None
     waits for ever. It also ends once its commits have had `bytes_max`. Raises FeedLost if `since`, or the reader, is
     too far back."""
-    cursor = open_feed(tables.store, ROWS_PREFIX, since, wanted=lambda _until: wanted)
+    cursor = spilling_feed(tables.store, ROWS_PREFIX, since, lambda _until: wanted)
     try:
         decoder = RowDecoder(tables, cursor, wanted, with_old, cursor.position_ts if since is None else since)
     except SnapshotTooOld:
         cursor.close()
         raise FeedLost from None
-    return _decoded(decoder, batches_of(cursor, timeout_s), bytes_max)
+    return _decoded(decoder, commits_of(cursor, timeout_s), bytes_max)
 
 
-def _decoded(decoder: RowDecoder, batches: Iterator[Batch], bytes_max: int | None) -> Iterator[RowBatch]:
+def _decoded(decoder: RowDecoder, batches: Iterator[tuple[int, Writes]], bytes_max: int | None) -> Iterator[RowBatch]:
     size = 0
     try:
-        for batch in batches:
+        for timestamp, writes in batches:
             try:
-                changes = decoder.decode(batch)
+                changes = decoder.decode(timestamp, writes)
             except SnapshotTooOld:
                 raise FeedLost from None
             if changes:
-                yield RowBatch(batch.timestamp, changes)
-                size += sum([CHANGE_BYTES + len(value or b"") for _, value, _ in batch.changes])
+                yield RowBatch(timestamp, changes)
+                size += sum(CHANGE_BYTES + len(value or b"") for _, value, _ in writes)
                 if bytes_max is not None and size >= bytes_max:
                     return
     finally:
         decoder.close()
+
+
+_Write = tuple[Table, int, bytes, bytes | None]  # its position in the commit, key (empty: all rows) and record
+
+
+class _Commit(NamedTuple):
+    """A commit while it is decoded. Tables are given by their ids."""
+
+    timestamp: int
+    writes: Writes
+    older: Catalog  # as of the commit before
+    before: Snapshot | None
+    emptied_at: dict[int, int]  # the position of a table's last range delete
+    moved: dict[int, Table]  # the earlier definition of a table whose rows have all got another shard prefix
+    marks: KeyedSpool[bytes, tuple[int, bytes, bytes]]  # for history_of(), by the key without a shard prefix
 
 
 class RowDecoder:
@@ -193,99 +294,122 @@ class RowDecoder:
             numbers = [number for number in object_ids if first <= number and (not stop or id_prefix(number) < stop)]
         return [table for number in numbers if (table := self._wanted_table(number, older)) is not None]
 
-    def _last_range_deletes(self, batch: Batch, older: Catalog) -> dict[int, int]:
-        """Where in the batch each table is emptied for the last time, by its id."""
-        return {
-            table.id: at
-            for at, (start, _, stop) in enumerate(batch.changes)
-            if stop is not None
-            for table in self._tables_between(start, stop, older)
-        }
-
-    def decode(self, batch: Batch) -> tuple[RowChange, ...]:
+    def decode(self, timestamp: int, writes: Writes) -> Sequence[RowChange]:
         """Decodes the batch and advances to its timestamp."""
         older = self._catalog
         if self._catalog_keys.get(VERSION_KEY) != self._version:
-            self._catalog, self._version = self._catalog_as_of(batch.timestamp)
+            self._catalog, self._version = self._catalog_as_of(timestamp)
         before = self._before
         if before is not None:
-            self._before = self._row_keys.snapshot_at(batch.timestamp)
-        changes: dict[bytes, RowChange] = {}  # by key; for a truncated table, by its id
-        moved: dict[int, Table | None] = {}  # tables whose rows may have changed their keys: see _by_primary_key()
-        old_rows = self._old_rows if self._tables.store.engine.has_rules else None
-        last: dict[bytes, bytes | None] = {}  # the last write of each key, once a row has large values
-        emptied_at = {} if self._catalog is older else self._last_range_deletes(batch, older)
-        for at, (key, value, stop) in enumerate(batch.changes):
+            self._before = self._row_keys.snapshot_at(timestamp)
+        commit = _Commit(timestamp, writes, older, before, {}, {}, KeyedSpool(PURPOSE))
+        self._find_emptied(commit)
+        if len(writes) > 1 and (self._catalog.followed or older.followed):
+            ordered = self._in_write_order(commit)
+        else:
+            ordered = map(itemgetter(2), self._by_row(commit))
+        if before is None:
+            return collected(ordered)
+        # Inserted and deleted by one commit: never visible.
+        changes = collected(change for change in ordered if change.key is None or change[2:] != (None, None))
+        if self._old_rows is not None:
+            self._old_rows.note(writes)
+        before.close()
+        return changes
+
+    def _find_emptied(self, commit: _Commit) -> None:
+        for at, (start, _, stop) in enumerate(commit.writes):
+            for table in () if stop is None else self._tables_between(start, stop, commit.older):
+                commit.emptied_at[table.id] = at
+                if _has_other_prefix(earlier := commit.older.get(table.id), table):
+                    commit.moved[table.id] = cast("Table", earlier)
+
+    def _grouped(self, commit: _Commit) -> KeyedSpool[bytes, _Write]:
+        """The writes of each row, by its key without a shard prefix. An emptied table has one under its id."""
+        rows: KeyedSpool[bytes, _Write] = KeyedSpool(PURPOSE)
+        for at, (key, value, stop) in enumerate(commit.writes):
             if stop is not None:
-                for emptied in self._tables_between(key, stop, older):
-                    changes = {other: change for other, change in changes.items() if change.table is not emptied}
-                    changes[id_prefix(emptied.id)] = RowChange(emptied, None, None, None)
-                    if _has_other_prefix(earlier := older.get(emptied.id), emptied):
-                        moved[emptied.id] = cast("Table", earlier)
+                for emptied in self._tables_between(key, stop, commit.older):
+                    if commit.emptied_at[emptied.id] == at and emptied.id not in commit.moved:
+                        rows.append(id_prefix(emptied.id), (emptied, at, b"", None))
+            elif (table := self._wanted_table(int.from_bytes(key[:ID_BYTES], "big"), commit.older)) is None:
+                if value is None and (self._catalog.followed or commit.older.followed):
+                    self._note_mark(commit, key)
+            elif at >= commit.emptied_at.get(table.id, 0):  # else it is gone, and may be of an earlier definition
+                rows.append(self._tables.layouts.of(table).without_shard_prefix(key), (table, at, key, value))
+        return rows
+
+    def _note_mark(self, commit: _Commit, deleted: bytes) -> None:
+        for key, ((sequence, piece),) in read_marks([(deleted, None, None)]).items():
+            table = self._wanted_table(int.from_bytes(key[:ID_BYTES], "big"), commit.older)
+            if table is not None and self._is_followed(commit, table):
+                commit.marks.append(self._tables.layouts.of(table).without_shard_prefix(key), (sequence, key, piece))
+
+    def _is_followed(self, commit: _Commit, table: Table) -> bool:
+        return self._catalog.is_followed(table.id) or commit.older.is_followed(table.id)
+
+    def _by_row(self, commit: _Commit) -> Iterator[tuple[bytes, bytes, RowChange]]:
+        """Yields (key without a shard prefix, stored key, change) for each row, in the order of their first writes."""
+        rows, former = self._grouped(commit), self._former_rows(commit) if commit.moved else None
+        for identity, group in rows.items():
+            writes = list(group)
+            table, _, key, _ = writes[0]
+            if not key:
+                yield identity, identity, RowChange(table, None, None, None)
                 continue
-            if (table := self._wanted_table(int.from_bytes(key[:ID_BYTES], "big"), older)) is None:
+            change = self._change_of(commit, writes)
+            for deleted in () if former is None else former[identity]:
+                change = self._moved(commit, change, RowChange(*deleted))
+            if change is not None:
+                yield identity, key if len(writes) == 1 else max(map(itemgetter(2), writes)), change
+        for identity, (deleted,) in () if former is None else former.items():
+            if identity not in rows and (change := self._moved(commit, None, RowChange(*deleted))) is not None:
+                yield identity, identity, change
+
+    def _change_of(self, commit: _Commit, writes: list[_Write]) -> RowChange | None:
+        """What its writes did to a row. One with another shard prefix has a delete at its old place, too."""
+        by_key: dict[bytes, RowChange] = {}
+        table = writes[0][0]
+        layout, is_emptied = self._tables.layouts.of(table), table.id in commit.emptied_at
+        for _, at, key, value in writes:
+            if value is None and is_emptied and key not in by_key:  # a sorted commit has it behind the range delete
                 continue
-            if table.shard_prefix is not None:
-                moved.setdefault(table.id)
-            if emptied_at and at < emptied_at.get(table.id, 0):  # it is gone, and may be of an earlier definition
-                continue
-            if value is None and key not in changes and key[:ID_BYTES] in changes:  # the same, in a sorted commit
-                continue
-            layout = self._tables.layouts.of(table)
             if value is not None and is_partial(value):  # only the values of its last write are there
-                last = last or {other: record for other, record, end in batch.changes if end is None}
-                new = self._with_large_values(layout, key, last[key], batch.timestamp)
+                last = next(record for _, _, other, record in reversed(writes) if other == key)
+                new = self._with_large_values(layout, key, last, commit.timestamp)
             else:
                 new = None if value is None else self._newest.decode(layout, key, value)
-            if (change := changes.get(key)) is not None:  # written twice
-                changes[key] = change._replace(new=new)
-                continue
-            # Decode with the current layout: a column added since then has the value that older rows show.
-            record = (
-                None
-                if before is None or key[:ID_BYTES] in changes
-                else (before.get(key) if old_rows is None else old_rows.get(before, batch.changes, at))
-            )
-            old = None if before is None or record is None else StoredRows(before).decode(layout, key, record)
-            changes[key] = RowChange(table, layout.key_values(key, new or old), old, new)
-        if moved:
-            changes = self._by_primary_key(changes, moved, batch.timestamp)
-        is_followed = len(batch.changes) > 1 and (self._catalog.followed or older.followed)
-        ordered = self._in_write_order(changes, batch, older) if is_followed else changes.values()
-        if before is None:
-            return tuple(ordered)
-        if self._old_rows is not None:
-            self._old_rows.note(batch.changes)
-        before.close()  # inserted and deleted by one commit: never visible
-        return tuple([change for change in ordered if change.key is None or change[2:] != (None, None)])
+            if (change := by_key.get(key)) is not None:  # written twice
+                by_key[key] = change._replace(new=new)
+            else:
+                old = None if is_emptied else self._old_row(commit, layout, key, at)
+                by_key[key] = RowChange(table, layout.key_values(key, new or old), old, new)
+        return reduce(_joined, by_key.values()) if by_key else None
 
-    def _in_write_order(self, changes: dict[bytes, RowChange], batch: Batch, older: Catalog) -> list[RowChange]:
+    def _old_row(self, commit: _Commit, layout: TableLayout, key: bytes, at: int) -> Row | None:
+        """Decodes with the current layout: a column added since then has the value that older rows show."""
+        if (before := commit.before) is None:
+            return None
+        old_rows = self._old_rows if self._tables.store.engine.has_rules else None
+        record = before.get(key) if old_rows is None else old_rows.get(before, commit.writes, at)
+        return None if record is None else StoredRows(before).decode(layout, key, record)
+
+    def _in_write_order(self, commit: _Commit) -> Iterator[RowChange]:
         """Sorts the changes of followed tables by their marks (write_order.py). All others keep their places."""
-        tables = {change.table.id: change.table for change in changes.values()}
-        followed = {number for number in tables if self._catalog.is_followed(number) or older.is_followed(number)}
-        marks: dict[bytes, list[tuple[int, bytes, bytes]]] = {}
-        for key, found in read_marks(batch.changes).items():
-            if (number := int.from_bytes(key[:ID_BYTES], "big")) in followed:
-                row_key = self._tables.layouts.of(tables[number]).without_shard_prefix(key)
-                marks.setdefault(row_key, []).extend([(sequence, key, piece) for sequence, piece in found])
-        prefixed = {
-            id_prefix(one): self._tables.layouts.of(tables[one]) for one in followed if tables[one].shard_prefix
-        }
-        stored = {  # rows without a mark were written in the order of their keys with the shard prefix
-            prefixed[key[:ID_BYTES]].without_shard_prefix(key): key
-            for key in sorted([key for key, _, stop in batch.changes if stop is None and key[:ID_BYTES] in prefixed])
-        }
-        placed: list[tuple[int, bytes, RowChange]] = []
-        for key, change in changes.items():
-            if key in marks:
-                is_new = self._before is not None and change.old is None and key[:ID_BYTES] not in changes
-                placed += [
-                    (at, stored.get(key, key), one) for at, one in self._steps(change, marks[key], is_new=is_new)
-                ]
-            elif change.table.id in followed:
-                placed.append((0, stored.get(key, key), change))
-        rest = map(itemgetter(2), sorted(placed, key=itemgetter(0, 1)))
-        return [*[next(rest) if change.table.id in followed else change for change in changes.values()], *rest]
+        places: Spool[_Plain | None] = Spool(PURPOSE)  # None: for the next one of `placed`
+        placed: Sorter[_Plain] = Sorter([(False, False), (False, False)], PURPOSE)
+        for identity, key, change in self._by_row(commit):
+            number, is_followed = change.table.id, self._is_followed(commit, change.table)
+            places.append(None if is_followed else _plain(change))
+            if marks := list(commit.marks[identity]):
+                is_emptied = number in commit.emptied_at and number not in commit.moved
+                is_new = commit.before is not None and change.old is None and not is_emptied
+                for at, step in self._steps(change, marks, is_new=is_new):
+                    placed.add([at, key], _plain(step))
+            elif is_followed:  # rows without a mark were written in the order of their stored keys
+                placed.add([0, key], _plain(change))
+        rest = iter(placed)
+        return map(_of_plain, chain((place or next(rest) for place in places), rest))
 
     def _steps(
         self, change: RowChange, marks: list[tuple[int, bytes, bytes]], *, is_new: bool
@@ -303,30 +427,28 @@ class RowDecoder:
         with self._row_keys.snapshot_at(timestamp) as snapshot:
             return None if record is None else StoredRows(snapshot).decode(layout, key, record)
 
-    def _by_primary_key(
-        self, changes: dict[bytes, RowChange], tables: dict[int, Table | None], timestamp: int
-    ) -> dict[bytes, RowChange]:
-        """Joins the changes of these tables that have the same primary key: the delete at a row's old place, and the
-        write at its new one. A table comes with its earlier definition if the commit has written all its rows anew."""
-        joined: dict[bytes, RowChange] = {}
-        for key, change in changes.items():
-            if change.table.id not in tables or (change.key is None and tables[change.table.id] is None):
-                joined[key] = change
-            elif change.key is not None:
-                key = self._tables.layouts.of(change.table).without_shard_prefix(key)
-                other = joined.get(key, change)
-                joined[key] = (other if change.new is None else change)._replace(old=change.old or other.old)
-        for earlier in filter(None, tables.values()):
-            layout, table = TableLayout(earlier), self._catalog.table(earlier.id)
-            with self._row_keys.snapshot_at(timestamp - 1) as before:
+    def _former_rows(self, commit: _Commit) -> KeyedSpool[bytes, tuple[Table, Row, Row, None]]:
+        """The rows that the moved tables had, each as its delete, by their keys without a shard prefix."""
+        former: KeyedSpool[bytes, tuple[Table, Row, Row, None]] = KeyedSpool(PURPOSE)
+        with self._row_keys.snapshot_at(commit.timestamp - 1) as before:
+            for earlier in commit.moved.values():
+                layout, table = TableLayout(earlier), self._catalog.table(earlier.id)
                 for row_key, old in StoredRows(before).scan(layout):
-                    key = layout.without_shard_prefix(stored_key := layout.keys.prefix + row_key)
-                    change = joined.get(key) or RowChange(table, layout.key_values(stored_key, old), None, None)
-                    if repr(change.new) == repr(old):
-                        del joined[key]
-                    else:
-                        joined[key] = change._replace(old=None if self._before is None else old)
-        return joined
+                    key = layout.keys.prefix + row_key
+                    former.append(layout.without_shard_prefix(key), (table, layout.key_values(key, old), old, None))
+        return former
+
+    def _moved(self, commit: _Commit, change: RowChange | None, deleted: RowChange) -> RowChange | None:
+        """The change of a row that a moved table had. None: it has only moved."""
+        change = change or deleted
+        if repr(change.new) == repr(deleted.old):
+            return None
+        return change._replace(old=None if commit.before is None else deleted.old)
+
+
+def _joined(first: RowChange, second: RowChange) -> RowChange:
+    """Joins the changes of a row at two places."""
+    return (first if second.new is None else second)._replace(old=second.old or first.old)
 
 
 def _has_other_prefix(old: object, new: Table) -> bool:

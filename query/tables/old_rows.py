@@ -6,13 +6,13 @@ the rows of all commits that the feed has at hand, as they are now, and those co
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from itertools import chain, islice
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.engine import Snapshot
-    from phantomdb.core.storage.feed import Change
+    from phantomdb.core.storage.feed import Writes
     from phantomdb.core.storage.sharding.feed import ShardedFeed
 
 ROWS_AHEAD = 1024
@@ -27,9 +27,9 @@ class OldRows:
         self._rows: dict[bytes, bytes | None] = {}
         self._fetch_count = feed.fetch_count
 
-    def get(self, before: Snapshot, changes: tuple[Change, ...], at: int) -> bytes | None:
+    def get(self, before: Snapshot, changes: Writes, at: int) -> bytes | None:
         """The row of changes[at], at the snapshot before their commit."""
-        key, feed = changes[at].key, self._feed
+        key, feed = changes[at][0], self._feed
         if key not in self._rows or self._fetch_count != feed.fetch_count:  # a fetch may have left out commits
             rest = (changes[later] for later in range(at + 1, len(changes)))
             ahead = (other for other, _, stop in chain(rest, feed.upcoming()) if stop is None)
@@ -37,7 +37,7 @@ class OldRows:
             self._rows, self._fetch_count = dict(zip(keys, before.multi_get(keys), strict=True)), feed.fetch_count
         return self._rows[key]
 
-    def note(self, changes: Iterable[Change]) -> None:
+    def note(self, changes: Writes) -> None:
         rows = self._rows
         for key, value, stop in changes if rows else ():
             if stop is not None:

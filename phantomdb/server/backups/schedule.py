@@ -28,7 +28,7 @@ from phantomdb.core.errors import (
 from phantomdb.core.storage.history import note_home
 from phantomdb.core.storage.timestamps import moment_of
 from phantomdb.core.support import clock
-from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.errors import FeatureNotSupported, OutOfQueryMemory
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.history import History
@@ -181,7 +181,7 @@ class Schedule:
                 self._add_base(writer)
             self._keep_up()
             self._check(writer)
-        except (FeedLost, SnapshotTooOld):  # the next writer would meet the same commit
+        except (FeedLost, SnapshotTooOld, OutOfQueryMemory):  # the next writer would meet the same commit
             self._drop_writer()
             self._new_writer(continues=False)
             log.warning("backup", extra={"facts": {"is": "beginning anew: a commit is too large, or is gone"}})

@@ -150,7 +150,7 @@ class Calls(SessionCalls):
     def __init__(self, server: ServerState, peer: Connection) -> None:
         super().__init__(server.database, peer.client)
         self._server, self._peer = server, peer
-        self._takes_arrow = False
+        self._takes_arrow = self._takes_parts = False
         self.placement = Placement(server.host, self._end_with_term, self._goes_on)
         self._admitted: Cancellation | None = None  # of the running call, once a node of a cluster has let it in
         self._cut_short: Cancellation | None = None  # of the last call that the end of its term has cancelled
@@ -387,7 +387,7 @@ class Calls(SessionCalls):
         self._session = session
         session.backend.connect(self.client.protocol, self.client.origin.address, lambda _: self._peer.hang_up())
         session.advisory_holder.on_loss = self._end_with_term
-        self._takes_arrow = greeting.get("arrow") is True
+        self._takes_arrow, self._takes_parts = greeting.get("arrow") is True, greeting.get("parts") is True
         self._statements.takes_json_text = greeting.get("json_text") is True
         self._first_settings, session.is_borrowed = session.settings.snapshot(), greeting.get("borrowed") is True
         self._configure(greeting.get("settings") or {})
@@ -726,7 +726,7 @@ class Calls(SessionCalls):
     # ---------------------------------------------------------------- subscriptions
 
     def call_subscribe(self, kind: str, *arguments: object) -> Answer:
-        stream = opened(self.database, self.session, kind, arguments)
+        stream = opened(self.database, self.session, kind, arguments, takes_parts=self._takes_parts)
         number = next(self._numbers)
         self._streams[number] = stream
         return Subscribed(number, stream.about)

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import chain
+from itertools import chain, islice
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.protocol.answers import Item
 from phantomdb.protocol.types import type_to_wire
+from phantomdb.query.memory.portions import portions
 from phantomdb.query.roles import Role
-from phantomdb.query.tables.changes import key_types
+from phantomdb.query.tables.changes import SpooledChanges, key_types
 from phantomdb.query.tables.rows import HIDDEN
 from phantomdb.query.values.outputs import document_rows, python_rows_of_documents
 
@@ -25,9 +26,11 @@ if TYPE_CHECKING:
     from phantomdb.query.notifications.messages import Notification
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.tables.changes import RowBatch
+    from phantomdb.query.tables.subscription import Subscription
 
 LOOK_S = 1.0  # how soon a watch notices that it was closed
 NOTIFIED_BYTES = 1 << 20  # in one item, roughly
+PART_CHANGES = 10_000  # in one part of a large batch, at most
 POSITIONS_PER_RETENTION = 4  # so that the last one is recent enough to resume from
 POSITION_S_MIN, POSITION_S_MAX = 0.2, 10.0
 
@@ -67,7 +70,42 @@ class Stream:
         return Item(self.write(item), self.is_closed(), None if self.new_about is None else self.new_about())
 
 
-def opened(database: Database, session: Session, kind: str, arguments: tuple[Any, ...]) -> Stream:
+class _RowItems:
+    """The items of a stream of row changes: one for each batch. If the client `takes_parts`, a large batch has several,
+    so that it is never whole in the server's memory."""
+
+    def __init__(self, batches: Subscription[RowBatch] | Subscription[ConsumerBatch[Any]], takes_parts: bool) -> None:
+        self._batches, self._takes_parts = batches, takes_parts
+        self._parts: Iterator[list[Any]] = iter(())
+        self._timestamp = self._left = 0  # of the present batch, and the number of its changes that were not sent
+
+    def stream(self, database: Database, position_at: Callable[[int], object] | None) -> Stream:
+        return Stream(database, self._next, self._batches.close, self._is_closed, list, position_at)
+
+    def _is_closed(self) -> bool:
+        return self._batches.is_closed and not self._left
+
+    def _next(self, timeout_s: float) -> list[object] | None:
+        if not self._left:
+            if (batch := self._batches.next(timeout_s)) is None:
+                return None
+            if not (self._takes_parts and isinstance(batch.changes, SpooledChanges)):
+                return _row_batch(batch.timestamp, batch.changes)
+            self._timestamp, self._left, rest = batch.timestamp, len(batch.changes), iter(batch.changes)
+            self._parts = portions(lambda count: [change[:] for change in islice(rest, count)], PART_CHANGES)
+        try:
+            item = _row_batch(self._timestamp, part := next(self._parts))
+        except BaseException:  # the next batch must not pass for the rest of this one
+            self._left = 0
+            self._batches.close()
+            raise
+        self._left -= len(part)
+        if not self._left:
+            self._parts = iter(())
+        return [*item, True] if self._left else item
+
+
+def opened(database: Database, session: Session, kind: str, arguments: tuple[Any, ...], *, takes_parts: bool) -> Stream:
     """Raises InvalidArgument and the errors of the subscription."""
     if kind == "live":
         return _live(database, session, arguments)
@@ -79,14 +117,14 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
     if kind == "changes":
         changes = session.change_stream(*arguments)
         changes._form = document_rows
-        return Stream(database, changes.next, changes.close, lambda: changes.is_closed, _row_batch, int)
+        return _RowItems(changes, takes_parts).stream(database, int)
     if kind == "consumer":
         from phantomdb.query.consumers.stream import ConsumerStream
 
         name, tables, since = arguments
         batches = ConsumerStream(session, database, name, tables, since, None)
         batches._form = document_rows
-        return Stream(database, batches.next, batches.close, lambda: batches.is_closed, _row_batch)
+        return _RowItems(batches, takes_parts).stream(database, None)
     if kind == "notifications":
         return _listened(database, session, *arguments)
     if kind == "watch":
@@ -180,11 +218,11 @@ def _live_update(update: LiveUpdate) -> list[object]:
     return [update.timestamp, update.rows, [list(step) for step in update.steps], update.size]
 
 
-def _row_batch(batch: RowBatch | ConsumerBatch[Any]) -> list[object]:
+def _row_batch(timestamp: int, of_rows: Sequence[tuple[Any, ...]]) -> list[object]:
     """A table comes with the columns that some row of the batch shows. Beside a key alone, the others are nil.
     A key that the client must convert has its types in an entry of its own, under the negated id."""
-    tables = {change.table.id: change.table for change in batch.changes}
-    changes: list[list[object]] = [[change.table.id, change.key, change.old, change.new] for change in batch.changes]
+    tables = {change[0].id: change[0] for change in of_rows}
+    changes: list[list[object]] = [[table.id, key, old, new] for table, key, old, new in of_rows]
     shown: dict[int, Sequence[int]] = {number: range(len(table.columns)) for number, table in tables.items()}
     for number in tables:
         rows: list[Any] = [row for change in changes if change[0] == number for row in change[2:] if row]
@@ -199,7 +237,7 @@ def _row_batch(batch: RowBatch | ConsumerBatch[Any]) -> list[object]:
     for number, table in tables.items():
         if python_rows_of_documents(types := key_types(table)) is not None:
             described.append([-number, table.name, [["", type_to_wire(type_)] for type_ in types]])
-    return [batch.timestamp, described, changes]
+    return [timestamp, described, changes]
 
 
 def _shown(row: Any, positions: Sequence[int]) -> list[object] | None:

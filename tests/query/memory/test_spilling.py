@@ -5,7 +5,6 @@ from __future__ import annotations
 import copy
 import tracemalloc
 from collections.abc import Iterator
-from contextlib import contextmanager
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from pathlib import Path
@@ -17,9 +16,9 @@ from bson import ObjectId
 import phantomdb
 from phantomdb.errors import IntegrityViolation
 from phantomdb.frontends.sql.frontend import SqlSession
-from phantomdb.query import memory_account as account
-from phantomdb.query._ext.rows.spilling import set_free_bytes, spooled
+from phantomdb.query._ext.rows.spilling import spooled
 from phantomdb.query.values import JSON_NULL, Interval
+from tests.support.query.memory import little_memory
 from tests.support.sql.database import sql_database
 from tests.support.type_samples import SAMPLES, SETUP
 
@@ -30,20 +29,6 @@ CREATE TABLE part (id int PRIMARY KEY, few int, many int, price numeric, f float
 INSERT INTO part SELECT n, nullif(n % 5, 0), n * 389 % 151, (n % 9 || '.' || repeat('0', n % 3 + 1))::numeric, sin(n),
     CASE WHEN n % 7 = 0 THEN 'null' ELSE jsonb_build_object('n', n % 11) END, 'body ' || n % 200
     FROM generate_series(1, 600) n"""
-
-
-@contextmanager
-def little_memory(free_bytes: int) -> Iterator[list[str]]:
-    """Grants nothing beyond the free bytes of each collection. Gives the purposes of those that open files."""
-    spilled, open_file = list[str](), account.Claim.open_file
-    before = set_free_bytes(free_bytes)
-    try:
-        with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(account.Claim, "grow", lambda claim, _size: claim.memory_bytes)
-            patch.setattr(account.Claim, "open_file", lambda claim: spilled.append(claim.purpose) or open_file(claim))
-            yield spilled
-    finally:
-        set_free_bytes(before)
 
 
 @pytest.fixture(scope="module")

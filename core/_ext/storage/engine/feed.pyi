@@ -1,6 +1,6 @@
 """The change feed: committed batches in commit order."""
 
-from collections.abc import Container
+from collections.abc import Callable, Container
 from typing import Self, TypeAlias
 
 from .engine import Engine
@@ -13,10 +13,17 @@ class FeedCursor:
     """Batches of one keyspace, those after `from_ts` (None: after now). For one thread at a time."""
 
     def __new__(
-        cls, engine: Engine, prefix: int, from_ts: int | None, complete_from_ts: int, max_batch_bytes: int = ...
+        cls,
+        engine: Engine,
+        prefix: int,
+        from_ts: int | None,
+        complete_from_ts: int,
+        max_batch_bytes: int = ...,
+        new_batch: Callable[[], object] = ...,
     ) -> Self:
         """`complete_from_ts`: the log holds every batch after this timestamp. `max_batch_bytes` limits the memory of
-        one batch; a larger batch raises FeedLost."""
+        one batch; a larger batch raises FeedLost. `new_batch` makes a collection that takes the place of each list:
+        it has append(), a length, and items by iteration and by index."""
     @property
     def engine(self) -> Engine:
         """The engine it reads."""

@@ -11,6 +11,8 @@ nothing that it still needs is collected.
 
 Batches added by ingest() are not in the log. The engine lists them, and the feed reads each from the tables once it has
 returned all earlier records.
+
+A batch is built by appends alone, so a reader may have it built in a collection that spills to a file.
 """
 from bisect import bisect_right
 from operator import itemgetter
@@ -74,7 +76,8 @@ cdef class FeedCursor:
     cdef list caught_up                  # batches taken from versions, newest first; None: none left
     cdef readonly uint64_t window_ts     # the last of them, if versions up to the position remain; else 0
     cdef bint is_window_registered
-    cdef uint64_t max_batch_bytes        # in memory
+    cdef uint64_t max_batch_bytes        # as a list
+    cdef object new_batch                # makes the collection for the changes of a batch
     cdef object beginnings               # of the keys that the reader needs; None: it needs all
     cdef size_t beginning_size
     cdef size_t whole_bytes              # of each batch, which are read without a look at `beginnings`
@@ -82,10 +85,10 @@ cdef class FeedCursor:
     cdef bint is_beginning_needed
 
     def __cinit__(self, Engine engine not None, uint8_t prefix, object from_ts, uint64_t complete_from_ts,
-                  uint64_t max_batch_bytes=<uint64_t> -1):
+                  uint64_t max_batch_bytes=<uint64_t> -1, new_batch=list):
         """`complete_from_ts`: the log holds every batch after this timestamp."""
         cdef int status
-        self.engine, self.prefix, self.max_batch_bytes = engine, prefix, max_batch_bytes
+        self.engine, self.prefix, self.max_batch_bytes, self.new_batch = engine, prefix, max_batch_bytes, new_batch
         self.is_watching = True
         add_u32(&engine.watchers, 1)
         self._pin(from_ts is not None and complete_from_ts <= from_ts)
@@ -221,6 +224,16 @@ cdef class FeedCursor:
         sources = <Cursor **> malloc((view_source_limit(view) + 1) * sizeof(Cursor *))
         merged = NULL
         try:
+            search.after, search.snapshot = from_ts, until_ts
+            if (moved := view_find_tombstones(view, &search)) < 0:
+                raise_status(moved)
+            tombstones = search.found
+            for i in reversed(range(search.count)):
+                if <uint8_t> tombstones[i].start[0] == self.prefix:
+                    # first in its batch, so that the batch's own writes inside the range survive it
+                    self._batch_at(batches, tombstones[i].ts).append((
+                        tombstones[i].start[PREFIX_BYTES:tombstones[i].start_size], None,
+                        tombstones[i].stop[PREFIX_BYTES:tombstones[i].stop_size]))
             with nogil:
                 moved = NO_MEMORY
                 if sources != NULL:
@@ -231,13 +244,12 @@ cdef class FeedCursor:
             while moved == 1 and merged.key_size and <uint8_t> merged.key[0] == self.prefix:
                 if last_key != NULL and compare_keys(merged.key, merged.key_size, last_key, last_size) > 0:
                     break
-                if from_ts < merged.ts <= until_ts and (last_key == NULL or not batches
+                if from_ts < merged.ts <= until_ts and (last_key == NULL or not size
                                                         or self.is_needed(merged.key, merged.key_size)):
                     value = None
                     if merged.kind != KIND_DELETE:
                         value = load_value(self.engine, merged.kind, merged.value, merged.value_size)
-                    batches.setdefault(merged.ts, []).append(
-                        (merged.key[PREFIX_BYTES:merged.key_size], value, None))
+                    self._batch_at(batches, merged.ts).append((merged.key[PREFIX_BYTES:merged.key_size], value, None))
                     change_size = CHANGE_BYTES + merged.key_size + (0 if value is None else len(value))
                     size += change_size
                     sizes[merged.ts] = sizes.get(merged.ts, 0) + change_size
@@ -247,22 +259,12 @@ cdef class FeedCursor:
                         kept = sorted(batches)
                         while len(kept) > 1 and size > window_bytes // 4 * 3:
                             del batches[kept[len(kept) - 1]]
-                            size -= <uint64_t> sizes.pop(kept.pop())
+                            size -= <uint64_t> sizes.pop(kept.pop(), 0)
                         window_ts = until_ts = kept.pop()
                 with nogil:
                     moved = merged.next(merged)
-            if moved >= 0:
-                search.after, search.snapshot = from_ts, until_ts
-                moved = view_find_tombstones(view, &search)
             if moved < 0:
                 raise_status(moved)
-            tombstones = search.found
-            for i in range(search.count):
-                if <uint8_t> tombstones[i].start[0] == self.prefix:
-                    # first in its batch, so that the batch's own writes inside the range survive it
-                    batches.setdefault(tombstones[i].ts, []).insert(0, (
-                        tombstones[i].start[PREFIX_BYTES:tombstones[i].start_size], None,
-                        tombstones[i].stop[PREFIX_BYTES:tombstones[i].stop_size]))
         finally:
             free(search.found)
             if merged != NULL:
@@ -272,6 +274,11 @@ cdef class FeedCursor:
         self.caught_up = sorted(batches.items(), reverse=True)
         self._end_window_at(window_ts)
         return 0
+
+    cdef object _batch_at(self, dict batches, object ts):
+        if (changes := batches.get(ts)) is None:
+            changes = batches[ts] = self.new_batch()
+        return changes
 
     cdef object _value(self, const Operation *operation, uint64_t ts):
         """The value that a record wrote. It is read through the version, since its value file may have been
@@ -286,12 +293,12 @@ cdef class FeedCursor:
              "its timestamp", NULL, <uint64_t> NO_OFFSET)
         return raise_status(FEED_LOST)
 
-    cdef list _operations(self):
+    cdef object _operations(self):
         """The changes of the current record that belong to this keyspace."""
         cdef const char *p = self.cursor.record.payload
         cdef const char *end = p + self.cursor.record.payload_size
         cdef Operation operation
-        cdef list changes = []
+        cdef object changes = self.new_batch()
         cdef uint64_t size = 0
         while p != end:
             p = operation_get(p, end, &operation)
