@@ -5,11 +5,15 @@ get them in batches: with each round of heartbeats, or when much has been writte
 usual they get them at once, too, and whoever answers first is no spare from then on. So a commit of three replicas
 costs two messages and two syncs. What counts as committed is not affected. While commits follow each other closely,
 their entries take the place of its heartbeats.
+
+Every leader is thrifty with the rounds that reads wait for. One is on its way at a time, so that the reads which come
+meanwhile share the next, and it goes only to the followers that made the last majority. An overdue one goes to all.
 """
 
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Iterable
 from math import inf
 
 from phantomdb.cluster.log import LogFull, Section
@@ -59,6 +63,8 @@ class Leader:
         self.released = 0  # spares are sent the entries up to this one
         self._released_before = 0  # ... as of the last round
         self.overdue_at = inf  # when they get the rest, unless that is committed; the leader then needs a turn
+        self.reads_overdue_at = inf  # when all followers get a round, unless the reads that wait have theirs
+        self._quickest: list[Peer] = []  # the followers that made the majority of the last round
         self._usual_s = 0.0  # how long recent commits took
         self._confirmed_at = -inf  # a majority has acknowledged entries that a thrifty leader had not sent by then
         self.synced, self.hangs_s = self.log.synced, 0.0  # how long its own disk has made no progress
@@ -218,9 +224,7 @@ class Leader:
                 self.step_down(now)
                 return False
         if rounds.answered < rounds.newest:
-            rounds.answer(raft.members.agreed(self._round))
-        if rounds.waiting:
-            self._answer_reads()
+            self._count_answers(now)
         if self.transferee:
             self._hand_over(now)
         last = self.term_index.newest.last
@@ -228,9 +232,8 @@ class Leader:
             self._release(last, now)
         if now >= self.next_round:
             self._begin_round(now)
-            if rounds.waiting and len(newest.members.voters) == 1:  # no answer may come to cause another turn
-                rounds.answer(raft.members.agreed(self._round))
-                self._answer_reads()
+        if rounds.waiting:
+            self._serve_reads(now)
         retry_before = now - raft.settings.retry_s
         for peer in self.peers.values():
             due = self.released if peer.is_spare else last
@@ -243,6 +246,13 @@ class Leader:
 
     def _round(self, replica: int) -> int:
         return self.rounds.newest if replica == self.raft.replica else self.peers[replica].round
+
+    def _count_answers(self, now: float) -> None:
+        members = self.raft.members
+        if self.rounds.answer(members.agreed(self._round), now):
+            voters = [peer for replica, peer in self.peers.items() if replica in members.voters]
+            self._quickest = [peer for peer in voters if peer.round >= self.rounds.answered][: len(members.voters) // 2]
+            self.reads_overdue_at = inf
 
     def _release(self, last: int, now: float) -> None:
         """Let the spares have all entries, or note when that will be necessary."""
@@ -275,8 +285,11 @@ class Leader:
             self._choose_spares()
             if has_entries_instead:
                 return
+        self._send_heartbeats(self.peers.values(), now)
+
+    def _send_heartbeats(self, peers: Iterable[Peer], now: float) -> None:
         number = self.rounds.begin(now)
-        for peer in self.peers.values():
+        for peer in peers:
             self.raft.send(self.heartbeat(peer, number))
 
     def _entries_replace_heartbeats(self, now: float) -> bool:
@@ -370,8 +383,23 @@ class Leader:
 
     def read(self, replica: int, number: int, now: float) -> None:
         self.stay_awake(now)
-        if self.rounds.read(replica, number, now):
-            self.next_round = now
+        self.rounds.read(replica, number, now)
+
+    def _serve_reads(self, now: float) -> None:
+        """Begin the round that reads wait for, if it is due, and answer those that have theirs."""
+        rounds, members = self.rounds, self.raft.members
+        if now >= self.reads_overdue_at:
+            self.reads_overdue_at = inf  # further rounds come at their usual time, or for further reads
+            self._send_heartbeats(self.peers.values(), now)
+        elif rounds.needed > rounds.newest:
+            if rounds.answered == rounds.newest:
+                asked = {self.raft.replica, *(peer.replica for peer in self._quickest)}
+                self._send_heartbeats(self._quickest if members.has_majority(asked) else self.peers.values(), now)
+            overdue_at = now + OVERDUE_FACTOR * rounds.usual_s + OVERDUE_MIN_S
+            self.reads_overdue_at = min(self.reads_overdue_at, overdue_at)
+        if len(members.voters) == 1:  # no answer may come to cause another turn
+            self._count_answers(now)
+        self._answer_reads()
 
     def lease_to(self, replica: int, now: float) -> float:
         """Give a follower a read lease, and return for how many seconds from its request on it may use the lease.

@@ -296,7 +296,7 @@ class LocalReplica:
             if not self._lease_until:
                 replica.lease(0)  # before a message gives the lease away
             self.commit_times.note(raft.term_index.newest.last, committed)
-            self.alarm = leading.overdue_at
+            self.alarm = min(leading.overdue_at, leading.reads_overdue_at)
         elif turn.role_changes:
             self.commit_times.forget()
             self.alarm = inf

@@ -16,6 +16,8 @@ from __future__ import annotations
 
 from collections import deque
 
+from phantomdb.cluster.peers import USUAL_WEIGHT
+
 LEASE_SHARE = 0.75
 
 
@@ -24,6 +26,8 @@ class Rounds:
         self._lease_s = lease_s
         self.newest = 0
         self.answered = 0  # by a majority
+        self.needed = 0  # by the last read that has waited for one
+        self.usual_s = 0.0  # how long a majority took lately
         self.lease_until = float("-inf")
         self.leased = lease_s > 0  # False once the leader has asked another to take over
         self._sent: deque[tuple[int, float]] = deque()  # rounds after `answered`
@@ -34,11 +38,15 @@ class Rounds:
         self._sent.append((self.newest, now))
         return self.newest
 
-    def answer(self, newest: int) -> None:
-        """Record that a majority has answered this round, and extend the lease."""
+    def answer(self, newest: int, now: float) -> bool:
+        """Record that a majority has answered this round, and extend the lease. Return whether that is news."""
+        if newest <= self.answered:
+            return False
         while self._sent and self._sent[0][0] <= newest:
             self.answered, sent = self._sent.popleft()
             self.extend_lease(sent)
+        self.usual_s += (now - sent - self.usual_s) * USUAL_WEIGHT
+        return True
 
     def extend_lease(self, sent: float) -> None:
         """Record that a majority has answered something that was sent at this time or later."""
@@ -49,11 +57,11 @@ class Rounds:
         self.leased = False
         self.lease_until = float("-inf")
 
-    def read(self, replica: int, number: int, now: float) -> bool:
-        """Register a read; return whether a new round has to begin for it."""
-        leased = now < self.lease_until
-        self.waiting.append((0 if leased else self.newest + 1, replica, number))
-        return not leased
+    def read(self, replica: int, number: int, now: float) -> None:
+        """Register a read. Without a lease it waits for a round that has not begun yet."""
+        if is_unleased := now >= self.lease_until:
+            self.needed = self.newest + 1
+        self.waiting.append((self.needed if is_unleased else 0, replica, number))
 
     def reads(self) -> list[tuple[int, int]]:
         """Take the reads that may proceed, as (replica, number)."""

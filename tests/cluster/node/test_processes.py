@@ -219,7 +219,7 @@ def test_what_is_committed_is_visible_here_before_others_hear_of_it() -> None:
     """Whoever has read it at another node, and reads here by the lease then, must find it."""
     steps = mock.Mock()
     steps.log.written = steps.log.synced = 0
-    steps.raft.lease_until, steps.raft.leading.overdue_at = 1.0, 2.0
+    steps.raft.lease_until, steps.raft.leading.overdue_at, steps.raft.leading.reads_overdue_at = 1.0, 2.0, 2.0
     steps.raft.leading.first, steps.raft.vote_floor = 1, (0, 0)
     steps.raft.turn.return_value = Turn([mock.Mock()], 5, [], 0, [])
     steps.transport.send.return_value = ()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from phantomdb.cluster.messages import HeartbeatReply
+from phantomdb.cluster.messages import Heartbeat, HeartbeatReply
 from tests.support.cluster.steps import Group
 
 
@@ -32,6 +32,41 @@ def test_reads_share_a_round() -> None:
         group[1].read(number, group.now)
     group.exchange()
     assert len(group.reads) == 50 and group[1].leading.rounds.newest == before + 1
+
+
+def asked_for_a_read(group: Group) -> set[int]:
+    group.passed.clear()
+    group[1].read(len(group.reads), group.now)
+    group.exchange()
+    return {message.to for message in group.passed if isinstance(message, Heartbeat)}
+
+
+@pytest.mark.parametrize("count", [3, 4, 5])
+def test_a_read_asks_only_a_majority_and_all_when_that_is_overdue(count: int) -> None:
+    group = Group(count, lease_reads=False)
+    assert group.campaign(1)
+    asked = asked_for_a_read(group)
+    assert len(asked) == count // 2 and len(group.reads) == 1
+    group.isolate(silent := min(asked))
+    asked_for_a_read(group)
+    assert len(group.reads) == 1 and group.now < group[1].leading.reads_overdue_at < group[1].leading.next_round
+    group.now = group[1].leading.reads_overdue_at
+    group.exchange()
+    assert len(group.reads) == 2
+    assert silent not in asked_for_a_read(group) and len(group.reads) == 3
+
+
+def test_reads_that_come_during_a_round_share_the_next() -> None:
+    group = led_by_1(lease_reads=False)
+    before = group[1].leading.rounds.newest
+    group[1].read(0, group.now)
+    [heartbeat] = group.turn(1).messages
+    for number in range(1, 10):
+        group[1].read(number, group.now)
+        assert group.turn(1).messages == []
+    group[heartbeat.to].step(heartbeat, group.now)
+    group.exchange()
+    assert len(group.reads) == 10 and group[1].leading.rounds.newest == before + 2
 
 
 def test_the_only_voter_answers_a_read_in_the_same_turn() -> None:

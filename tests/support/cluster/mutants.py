@@ -37,14 +37,14 @@ MUTANTS = {
     "votes twice in a term": Mutant(
         Raft, "_answer_vote_request", "self.vote in (0, candidate)", "True", "voted for|election safety", 43
     ),
-    "votes for a shorter log": Mutant(Raft, "_is_up_to_date", "return", "return True or", "leader completeness", 46),
+    "votes for a shorter log": Mutant(Raft, "_is_up_to_date", "return", "return True or", "leader completeness", 48),
     "acknowledges before the sync": Mutant(
         Raft,
         "_append_entries",
         "self.term, last), promise=True)",
         "self.term, last))",
         "leader completeness|this log ends|has not recovered",
-        250,
+        317,
     ),
     "counts its own entries before the sync": Mutant(
         Leader, "_commit", "synced = self.log.synced", "synced = 1 << 60", "leader completeness|this log ends", 149
@@ -64,13 +64,13 @@ MUTANTS = {
         RaftState, "commit", "if index > self.committed", "if index != self.committed", "went back", 57
     ),
     "reads without asking a majority": Mutant(
-        Rounds, "read", "0 if leased else self.newest + 1", "0", "not linearizable", 6
+        Rounds, "read", "self.needed if is_unleased else 0", "0", "not linearizable", 25
     ),
     "reads before its first entry is committed": Mutant(
         Leader, "_answer_reads", "raft.committed < self.first", "False", "not linearizable", 26
     ),
     "followers keep no leader lease": Mutant(
-        Raft, "_answer_vote_request", "now < self._heard + self.settings.election_min_s", "False", "lease", 326
+        Raft, "_answer_vote_request", "now < self._heard + self.settings.election_min_s", "False", "lease", 654
     ),
     "leases last too long": Mutant(
         Rounds, "extend_lease", "sent + self._lease_s", "sent + 3 * self._lease_s", "lease", 57
@@ -95,12 +95,12 @@ MUTANTS = {
         "max(self.vote_floor, (self.term, message.last))",
         "(0, 0)",
         "leader completeness|this log ends|which is committed",
-        32,
+        232,
     ),
     "a leader believes in what a replica has lost": Mutant(
         Leader, "went_back", "number > peer.reset_round", "False", "has not recovered|without end", 4
     ),
     "a removed leader goes on": Mutant(
-        Leader, "turn", "raft.replica not in newest.members.voters", "False", "has not recovered", 76
+        Leader, "turn", "raft.replica not in newest.members.voters", "False", "has not recovered", 105
     ),
 }
