@@ -28,6 +28,7 @@ FORMAT_OF_CLAIMS = 4  # the first in which a leader spares the temporary tables 
 FORMAT_OF_DEMOTION = 4  # the first in which an outgoing voter may be a learner
 FORMAT_OF_LARGE_VALUES = 5  # ... format 7
 FORMAT_OF_BACKLOGS = 6  # ... format 8
+FORMAT_OF_FENCING = 6  # the first in which each leader of a group takes a fencing token
 SERIAL_STEP = 1_000_000
 
 

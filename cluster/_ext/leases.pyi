@@ -27,14 +27,15 @@ class RootLease:
     log: StoreLog  # that of `root`
 
     def __new__(cls, root: LocalReplica, clock: Callable[[], float]) -> Self: ...
-    def renew(self, term: int, until: float) -> None: ...
+    def renew(self, term: int, until: float) -> None:
+        """Notes a grant of that term's leader, and until when it has given a lease; 0: it has given none."""
     def holds(self, has_grant: bool = False) -> bool:
         """Returns whether a snapshot that begins now has all acknowledged commits of the root, and of the groups that
         this node leads.
 
         An entry that is not known to be committed may have been acknowledged already, so the lease does not count
         while there is one. A caller who `has_grant`, which was requested after its call began, has those commits by
-        that grant. For it the lease may also have run out, and only shows that this leader gives leases."""
+        that grant. It needs no lease."""
 
 @final
 class LockLease:

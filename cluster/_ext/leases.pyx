@@ -21,7 +21,7 @@ cdef class RootLease:
         self.root, self.raft, self.log, self.clock, self.term = root, root.raft, root.log, clock, -1
 
     def renew(self, term, double until):
-        self.term, self.until = term, until
+        self.term, self.until = term, max(until, self.until) if term == self.term else until
 
     def holds(self, bint has_grant=False):
         return self.holds_at(self.clock(), has_grant)

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from itertools import count
 
+from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.tasks import Tasks
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.draining import Drainer
+from phantomdb.cluster.transactions.fencing import Fencing
 from phantomdb.cluster.transactions.horizon import Horizons
 from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.leaders import Leaders
@@ -38,7 +40,8 @@ class Agent:
         self.oracle = TimestampOracle(tasks, requests, leaderships, grants)
         self.coordinator = Coordinator(tasks, requests, leaders, grants, self.oracle, count(seed))
         tokens = count(seed + 1)
-        self.serving = serving = ParticipantServer(host, tasks, requests, leaderships, grants, tokens)
+        fencing = Fencing(host.replicas[ROOT], tasks, requests, leaders, leaderships, grants, tokens)
+        self.serving = serving = ParticipantServer(host, tasks, requests, leaderships, grants, fencing, tokens)
         self.local_intents = LocalIntents(host.number, leaderships, self.coordinator, tokens)
         self.recovery = Recovery(tasks, requests, leaders, serving)
         self.horizons = Horizons(host, tasks, requests, leaders, leaderships, grants)

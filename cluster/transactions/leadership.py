@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from heapq import heappop, heappush
 from itertools import count
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.cluster.members import node_of
 from phantomdb.cluster.replica import LocalReplica
@@ -13,6 +13,9 @@ from phantomdb.cluster.tasks import Future, Tasks
 from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.requests import Elsewhere, NoAnswer
 from phantomdb.core.storage.sharding.participant import Participant
+
+if TYPE_CHECKING:
+    from phantomdb.cluster.transactions.fencing import FencingToken
 
 T = TypeVar("T")
 READY_S = 1.0  # how long a request waits for a new leader to get ready
@@ -26,6 +29,7 @@ class Leadership:
         self.replica, self.group, self.term = replica, replica.group, replica.raft.term
         self._leader, self._host, self._tasks = replica.raft.leading, host, tasks
         self.ready: Future[Participant] = Future()  # any thread may use it once it is done
+        self.token: FencingToken | None = None
         self.intents: dict[int, tuple[int, int]] = {}  # by holder: (its coordinator, its token)
         self.stuck: dict[bytes, str] = {}  # prepared transactions whose primary is down, and why
         self.visible = replica.visible  # at the last turn
@@ -43,10 +47,15 @@ class Leadership:
         return self.ready.is_done and self.ready.error is None and not self.is_over
 
     @property
-    def has_lease(self) -> bool:
-        """Whether the participant is ready, and no other replica leads. Any thread may read this."""
+    def is_confirmed(self) -> bool:
+        """Whether the participant is ready, and a lease or the fencing token shows that no other replica serves the
+        group. Any thread may read this."""
         # A replica that `is_leading` has committed the first entry of its term, so this is Raft.lease_until.
-        return self._leader is not None and self._host.now() < self._leader.rounds.lease_until and self.is_ready
+        has_lease = self._leader is not None and self._host.now() < self._leader.rounds.lease_until
+        return (has_lease or self.has_token()) and self.is_ready
+
+    def has_token(self) -> bool:
+        return self.token is not None and self.token.holds()
 
     def require(self) -> None:
         """Raise Elsewhere if the term is over."""

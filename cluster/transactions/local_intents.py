@@ -42,7 +42,7 @@ class LocalIntents:
         that group's leadership, or None if nothing was done."""
         if len(groups) != 1 or (leadership := self._leadership(groups[0], holder)) is None:
             return None
-        if not leadership.has_lease:  # a deposed leader cannot tell that they have lasted
+        if not leadership.is_confirmed:  # a deposed leader cannot tell that they have lasted
             return None
         if leadership.intents.get(holder) != (self._node, self._coordinator.tokens.get(holder, {}).get(groups[0])):
             return None

@@ -154,6 +154,11 @@ class Open(_Message, frozen=True):
     holders: list[Number]
 
 
+class Fenced(_Message, frozen=True):
+    token: bytes  # empty: the cluster's format has none
+    entry: TimestampGrant  # of the root, which has stored it
+
+
 class Horizon(_Message, frozen=True):
     oldest: Number  # the oldest snapshot in the cluster; 0: not known yet
     grant: TimestampGrant  # the newest
@@ -162,6 +167,7 @@ class Horizon(_Message, frozen=True):
 
 # The request says whether a timestamp range is needed.
 GRANT = Method("tick", bool, GrantAnswer, timeout_s=1.0, is_repeatable=True)
+FENCE = Method("fence", int, Fenced, is_repeatable=True)  # the request: a group
 READ = Method("read", Read, bytes, is_repeatable=True)
 VALIDATE_AND_LOCK = Method("settle", LockRequest, LockAnswer, is_repeatable=True)
 LOCK = Method("lock", LockRequest, LockAnswer, is_repeatable=True)

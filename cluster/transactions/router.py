@@ -77,7 +77,7 @@ class ClusterRouter:
 
     def led(self, group: int) -> Participant | None:
         leadership = self._leaderships.get(group)
-        if leadership is None or not leadership.has_lease:
+        if leadership is None or not leadership.is_confirmed:
             return None
         leadership.replica.requests += 1
         return leadership.ready.value
@@ -97,7 +97,7 @@ class ClusterRouter:
 
     def lock(self, work: WorkByGroup, granted: set[int]) -> int:
         (group, part), *others = work.parts.items()
-        # A program acts on a lock before it commits, so this needs the lease.
+        # A program acts on a lock before it commits, so a deposed leader must grant none.
         if not others and group != ROOT and self.led(group) and (participant := self.local(group, work.holder)):
             with suppress(*NOT_HERE):
                 outcome = participant.lock(part, True)

@@ -15,6 +15,7 @@ from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.searches import answer_search
 from phantomdb.cluster.tasks import Tasks
 from phantomdb.cluster.transactions import messages
+from phantomdb.cluster.transactions.fencing import Fencing
 from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
 from phantomdb.cluster.transactions.messages import (
@@ -38,7 +39,7 @@ from phantomdb.cluster.transactions.messages import (
 from phantomdb.cluster.transactions.requests import Later, Requests, report
 from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
 from phantomdb.core.errors import DatabaseClosed, GroupUnavailable, NotLeader, PhantomError, RetryableConflict
-from phantomdb.core.storage.sharding.messages import HAS_INTENTS, decode_part
+from phantomdb.core.storage.sharding.messages import HAS_INTENTS, decode_part, decode_request
 from phantomdb.core.storage.sharding.participant import OUTCOMES, Fragments, Participant
 from phantomdb.core.storage.sharding.router import (
     ALL_HASH_SLOTS,
@@ -74,15 +75,11 @@ class ParticipantServer:
         requests: Requests,
         leaderships: Leaderships,
         grants: TimestampGrants,
+        fencing: Fencing,
         tokens: Iterator[int],
     ) -> None:
-        self._host, self._tasks, self._leaderships, self._grants, self._tokens = (
-            host,
-            tasks,
-            leaderships,
-            grants,
-            tokens,
-        )
+        self._host, self._tasks, self._leaderships = host, tasks, leaderships
+        self._grants, self._fencing, self._tokens = grants, fencing, tokens
         self.on_met: Callable[[int], object] = lambda _holder: None
         self.on_held: Callable[[Leadership], object] = lambda _leadership: None
         self.on_decided: Callable[[Leadership], object] = lambda _leadership: None
@@ -101,13 +98,12 @@ class ParticipantServer:
         requests.serve(messages.PREPARED, self._prepared)
 
     async def _begin(self, leadership: Leadership) -> None:
-        """Make the participant of a new term. A group's new leader first takes a timestamp grant, which is above every
-        snapshot at which earlier leaders have served reads."""
+        """Make the participant of a new term. A group's new leader first fences off the earlier ones."""
         group = leadership.group
         hash_slots = ALL_HASH_SLOTS if group == ROOT else (1 << self._host.hash_slot_count(group)) - 1 << group
         while not (leadership.is_over or leadership.ready.is_done):
             try:
-                ts = 0 if group == ROOT else (await self._grants.take(needs_range=True)).ts
+                ts = 0 if group == ROOT else await self._fencing.begin(leadership)
                 participant = await leadership.in_store(
                     partial(_participant, leadership, ts, hash_slots, self.fragments), is_large=True
                 )
@@ -119,6 +115,7 @@ class ParticipantServer:
             else:
                 if group != ROOT:  # a snapshot under the lease on the root must have this group's commits
                     leadership.on_commit = self._grants.advance
+                participant.has_token = leadership.has_token
                 leadership.ready.set(participant)
                 self.on_held(leadership)
                 self.on_decided(leadership)
@@ -208,7 +205,7 @@ class ParticipantServer:
 
     async def _read(self, _node: int, read: Read) -> bytes:
         leadership, participant = await self.leading(read.group)
-        await leadership.confirm()
+        await self._fencing.confirm(leadership, decode_request(read.request)[2])
         return await self.attempt(leadership, partial(participant.read, read.request))
 
     async def _prepared(self, _node: int, asked: ListPrepared) -> list[bytes]:

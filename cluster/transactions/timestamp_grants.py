@@ -62,8 +62,8 @@ class TimestampGrants:
                 answer = await self._leaders.ask(ROOT, GRANT, needs_range)
                 grant = TimestampGrant(answer.ts, answer.index, answer.term)
                 await self.adopt(grant)
-                if answer.lease_s > 0 and self._root.raft.settings.lease_reads:  # the leader's option may differ
-                    self.lease.renew(answer.term, asked + answer.lease_s)
+                is_leased = answer.lease_s > 0 and self._root.raft.settings.lease_reads  # the leader's may differ
+                self.lease.renew(answer.term, asked + answer.lease_s if is_leased else 0.0)
                 self.lease.is_behind &= not was_behind
                 future.set(grant)
             except PhantomError as error:

@@ -113,7 +113,8 @@ class Participant:
         leading = self._leading = LeadingEngine(store.engine, group, is_leased=_is_leased)
         self._appender = CommitAppender(leading)
         self.hash_slots = hash_slots  # a bit for each that the group has
-        self.replica = store.replica  # local reads need its lease
+        self.replica = store.replica  # local reads need its lease, or else the term's fencing token
+        self.has_token: Callable[[], bool] = lambda: False
         self.store, self._search, self._fragments = store, search, fragments
         self.engine, self.group = store.engine, group
         self.is_draining = False  # transactions that hold nothing here yet have to wait

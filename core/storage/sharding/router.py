@@ -121,11 +121,11 @@ class Router(Protocol):
         unless this node leads the root and nothing is sharded."""
 
     def led(self, group: int) -> LedGroup | None:
-        """Returns the group's Participant if this node leads the group under its lease. The caller is about to read
-        from it."""
+        """Returns the group's Participant if this node leads the group, by its lease or its fencing token. The caller
+        has its snapshot, and is about to read."""
 
     def local(self, group: int, holder: int, /) -> LedGroup | None:
-        """Returns what led() does, also without the lease, for a transaction that is about to take intents there. From
+        """Returns what led() does, also without either, for a transaction that is about to take intents there. From
         then on they count as taken by validate_and_lock(). None also if the transaction has lost its intents there."""
 
     def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:

@@ -101,8 +101,7 @@ class Dispatcher:
         if self.session is None or self._member is None:
             return False
         if has_grant and self.term is not None and self.term.leads:  # a majority has confirmed this leader: ReadIndex
-            # Rows in groups need a confirmation of their own, and so a thread.
-            return not (self.term.is_over or self._store.is_sharded) and self._member.admits_under_lease
+            return not self.term.is_over and self._member.admits_under_lease
         state = self.session.transaction_state
         # A snapshot that lasts needs a grant, since later statements may read any group.
         if not has_grant and state.takes_lasting_snapshot:

@@ -15,6 +15,7 @@ from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.runtime.messaging import REQUESTS
 from phantomdb.cluster.tasks import Future
 from phantomdb.cluster.transactions.coordinator import Coordinator
+from phantomdb.cluster.transactions.fencing import Fencing
 from phantomdb.cluster.transactions.horizon import REPORT_S, SILENT_S, Horizons
 from phantomdb.cluster.transactions.recovery import Recovery
 from phantomdb.cluster.transactions.serving import ParticipantServer
@@ -616,7 +617,7 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
         test_the_roots_leader_sees_what_groups_have_committed,
     ),
     "a group's new leader takes no tick": (
-        Mutant(ParticipantServer, "_begin", "(await self._grants.take(needs_range=True)).ts", "0", "reads"),
+        Mutant(ParticipantServer, "_begin", "await self._fencing.begin(leadership)", "0", "reads"),
         test_a_new_leader_stamps_above_what_the_old_one_let_be_read,
     ),
     "a commit goes by the grant of its snapshot": (
@@ -625,7 +626,7 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
     ),
     # reads
     "a leader reads without its lease": (
-        Mutant(ParticipantServer, "_read", "await leadership.confirm()", "pass", "reads"),
+        Mutant(Fencing, "confirm", "await leadership.confirm()", "pass", "reads"),
         test_a_deposed_leader_answers_no_read,
     ),
     "a read waits neither for a prepared writer nor for a majority": (

@@ -116,7 +116,7 @@ class Session:
         if key.group == ROOT:
             return self._in_root.get(key.stored[1:])
         leadership = self._agent.leaderships.by_group.get(self.node.owner(key.group))
-        if leadership is None or not leadership.has_lease:
+        if leadership is None or not leadership.is_confirmed:
             raise NotLeader
         thread.may_wait = False
         try:

@@ -1,6 +1,6 @@
 """Reads of the groups that this node leads, from the root's engine straight into the group's.
 
-    key --> its hash slot --> that slot's leader, if it is here and has its lease --> the row
+    key --> its hash slot --> that slot's leader, if it is here and confirmed --> the row
                           '-> else core/storage/sharding/fetching.py
 
 A tenant's statement reads dozens of keys and ranges, and Python's interpreter would cost more than each of them.
@@ -32,9 +32,9 @@ cdef inline void note_read(uint32_t hash_slot) noexcept:
     hash_slots_read |= <uint32_t> 1 << hash_slot
 
 
-cdef inline bint has_lease(participant) except -1:
+cdef inline bint is_confirmed(participant) except -1:
     cdef Replica replica = participant.replica
-    return replica is None or replica.leased_ts() != 0
+    return replica is None or replica.leased_ts() != 0 or participant.has_token()
 
 
 def take_hash_slots_read():
@@ -56,11 +56,11 @@ cdef class LocalReads:
         self.refusals, self.leaders = refusals, [None] * HASH_SLOT_COUNT
 
     cdef object leader_of(self, uint32_t hash_slot):
-        """The participant that has the hash slot, if this node leads its group under a lease; else None."""
+        """The participant that has the hash slot, if this node is the confirmed leader of its group; else None."""
         cdef bytes owners
         if self.reads_left[hash_slot]:
             self.reads_left[hash_slot] -= 1
-            if (participant := self.leaders[hash_slot]()) is not None and has_lease(participant):
+            if (participant := self.leaders[hash_slot]()) is not None and is_confirmed(participant):
                 return participant
         self.reads_left[hash_slot], owners = 0, self.router.owners()
         if not owners or (participant := self.router.led(owners[hash_slot])) is None:
