@@ -35,6 +35,7 @@ OTHER_MODES = [
     "clusters.migrations app",
     "clusters.migrations sharding",
     "clusters.scaling --elastic",
+    "peers.kv_turns big",
     "peers.kv_writes overwrite",
     "peers.kv_writes sync",
     "peers.search text",

@@ -4,7 +4,8 @@
 
 Each engine, phase and run is a fresh process with a fresh folder. Runs are interleaved, so that a drift of the machine
 hits all alike. Keys, values and operations are made before the clock starts. A cell is the median of the runs, and "±"
-half their range. Rates count operations, but entries for scans and keys for multi_get.
+half their range. Rates count operations, but entries for scans and keys for multi_get. The lines `*_floor`
+ask no engine: they only make the objects that a scan returns.
 """
 
 import argparse
@@ -12,8 +13,10 @@ import collections
 import itertools
 import json
 import random
+import struct
 import threading
 import time
+from functools import partial
 
 from asv_bench.peers import kv_engines  # noqa: F401 (it registers the engines)
 from asv_bench.peers.harness import ENGINES, disk_bytes, in_slices, main, options, run_phase, spawn
@@ -118,6 +121,24 @@ def exhaust(iterator):
     count = itertools.count()
     collections.deque(zip(iterator, count, strict=False), maxlen=0)
     return next(count)
+
+
+PAIR = struct.Struct(f"{KEY_BYTES}s{VALUE_BYTES}s")
+PACKED_PAIRS = memoryview(bytes(1000 * PAIR.size))  # few enough for the processor's cache
+
+
+def floor_scan(count):
+    """As many pairs as a scan makes, in thousands, by a loop in C that does nothing else."""
+    return itertools.chain.from_iterable(map(PAIR.iter_unpack, itertools.repeat(PACKED_PAIRS, count // 1000 or 1)))
+
+
+def floor_range(start, count):
+    return list(PAIR.iter_unpack(PACKED_PAIRS[: count * PAIR.size]))
+
+
+def read_ranges(range_scan, starts):
+    for k in starts:
+        range_scan(k, 100)
 
 
 def fill(engine, keys, values, budget=1e9):
@@ -281,14 +302,11 @@ def phase_main(p):
             p.record("scan_rev" + suffix, count, seconds)
             one = r.range_scan(starts[0], 100)
             assert len(one) == 100 and one[0][0] == starts[0], one[:1]
-
-            def range_body(part):
-                for k in part:
-                    r.range_scan(k, 100)
-
-            p.record("range100" + suffix, *in_slices(starts, range_body, budget))
+            p.record("range100" + suffix, *in_slices(starts, partial(read_ranges, r.range_scan), budget))
 
     scans("")
+    p.record("scan_floor", *timed(lambda: exhaust(floor_scan(n))))
+    p.record("range100_floor", *in_slices(starts, partial(read_ranges, floor_range), budget))
     if e.compact is not None:
         t = time.perf_counter()
         e.compact()
@@ -381,8 +399,10 @@ ORDER = [
     "scan_fwd_compacted",
     "scan_rev",
     "scan_rev_compacted",
+    "scan_floor",
     "range100",
     "range100_compacted",
+    "range100_floor",
     "overwrite",
     "delete",
 ]

@@ -2,10 +2,12 @@
 
 import contextlib
 import itertools
+import os
 
 from asv_bench.peers.harness import register
 
-BLOCK_CACHE = 512 << 20
+CACHE_MB = int(os.environ.get("CACHE_MB", "512"))  # 32 for the phase big, so that the data far exceeds the cache
+BLOCK_CACHE = CACHE_MB << 20
 MEMTABLE = 64 << 20
 
 
@@ -55,7 +57,7 @@ class Engine:
 
 @register("rocksdict")
 class RocksDict(Engine):
-    settings = "raw_mode; LZ4; bloom 10; block cache 512 MiB; memtable 64 MiB; WAL on, no sync"
+    settings = f"raw_mode; LZ4; bloom 10; block cache {CACHE_MB} MiB; memtable 64 MiB; WAL on, no sync"
 
     def options(self):
         from rocksdict import BlockBasedOptions, Cache, DataBlockIndexType, DBCompressionType, Options
@@ -115,7 +117,7 @@ class RocksDict(Engine):
 
 @register("plyvel")
 class Plyvel(Engine):
-    settings = "LevelDB; Snappy; bloom 10; block cache 512 MiB; memtable 64 MiB; no sync"
+    settings = f"LevelDB; Snappy; bloom 10; block cache {CACHE_MB} MiB; memtable 64 MiB; no sync"
     has_multi_get, compression = False, "snappy"
 
     def open(self, path, sync=False):
@@ -225,7 +227,7 @@ class Lmdb(Engine):
 
 @register("phantomdb")
 class PhantomDB(Engine):
-    settings = "LZ4, block cache 512 MiB, memtable 64 MiB; durability none, or commit for fill_sync"
+    settings = f"LZ4, block cache {CACHE_MB} MiB, memtable 64 MiB; durability none, or commit for fill_sync"
 
     def open(self, path, sync=False):
         import phantomdb
