@@ -275,6 +275,27 @@ def test_a_scan_keeps_to_its_limit(db: phantomdb.Database) -> None:
         db.kv.scan(limit="5")  # type: ignore[arg-type]
 
 
+@pytest.mark.parametrize("every", [1, 2, 3, 7])
+def test_rows_that_a_program_keeps_stay_as_they_are_while_it_drops_others(db: phantomdb.Database, every: int) -> None:
+    rows = [(b"%04d" % number, b"value %d" % number) for number in range(100)]
+    db.kv.write(rows)
+    kept, backward = [], db.kv.scan(reverse=True)
+    for number, row in enumerate(db.kv.scan()):
+        assert hash(row) == hash(rows[number])
+        if number % every == 0:
+            kept.append(row)
+        if number % 5 == 0:
+            assert next(backward) == rows[-1 - number // 5]
+    assert kept == rows[::every]
+
+
+def test_a_scan_that_is_gone_holds_no_row(db: phantomdb.Database) -> None:
+    db.kv.put(b"key", b"value")
+    ((_, value),) = db.kv.scan()
+    alone = bytes(bytearray(b"value"))
+    assert sys.getrefcount(value) == sys.getrefcount(alone)
+
+
 def test_a_closed_scan_is_at_its_end(db: phantomdb.Database) -> None:
     db.kv.write([(b"%04d" % number, b"x") for number in range(100)])
     scan = db.kv.scan()

@@ -8,19 +8,27 @@ MergeCursor makes one ordered sequence of all of them with a binary heap:
     source 2 (oldest)   a@1 c@2
                                              a@7 a@1 b@9 b@3 c@2 d@4     (b@9 of source 1 is skipped)
 
-Most comparisons are of two integers: each slot of the heap caches eight bytes of its key, big-endian, taken after
-the prefix that all keys within the reader's bounds share. Also, consecutive entries usually come from the same source.
-While that source stays ahead of its rival, the best of the others, a step costs one move and one comparison.
+Most comparisons are of two integers, which are abbreviated keys: each slot of the heap caches eight bytes of its key,
+big-endian, taken after a prefix that the keys nearby share. That prefix is a guess, at first from the reader's bounds.
+A wrong guess only causes ties, which whole keys decide; after a few ties the merge guesses again from its current keys.
+
+Also, consecutive entries often come from the same source. While it stays ahead of the runner-up, a step costs one move
+and one comparison.
 """
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
-from libc.string cimport memcmp, memset
+from libc.string cimport memcmp, memcpy, memset
 
 from phantomdb.core._ext.storage cimport MERGE_CURSOR, count_birth, count_death
 
+cdef enum:
+    LONG_KEY = 0xFFFFFFFF
+    MOST_SHARED_BYTES = 128
+    EQUAL_BYTES = 4                  # that an abbreviation keeps of what two neighbours share; later keys share less
+
 cdef struct HeapItem:                # one source in the heap
-    uint64_t prefix                  # 8 bytes of the cursor's key, big-endian, padded with zeros
+    uint64_t prefix                  # 8 bytes of the cursor's key, big-endian, padded with zeros; backward: inverted
     Cursor *cursor
     uint32_t index                   # in the caller's array; the smaller one wins a tie
     uint32_t rest_size               # key bytes after the shared ones; LONG_KEY if they do not fit `prefix`
@@ -34,16 +42,12 @@ cdef struct MergeCursor:
     size_t count
     size_t live                      # heap[:live] are on entries, in heap order; the others have ended
     bint backward                    # direction of the last move
-    size_t rival                     # slot of the next best entry, strictly after the root's; 0: unknown
     int failure                      # status that ended this merge, until the next seek
-    uint32_t shared                  # size of the prefix common to all keys within the bounds, at most 8
-    uint64_t shared_word             # that prefix, big-endian
-    uint64_t shared_mask
+    size_t ties                      # of abbreviations, since `shared` was chosen
+    size_t shared_size
+    char shared[MOST_SHARED_BYTES]   # the prefix that abbreviations leave out
     Step *steps                      # [count], for _merge_next_key
     HeapItem heap[0]                 # [count]
-
-cdef enum:
-    LONG_KEY = 0xFFFFFFFF
 
 ctypedef enum Move:
     TO_FIRST
@@ -55,31 +59,65 @@ ctypedef enum Move:
 cdef inline void _load_prefix(const MergeCursor *merge, HeapItem *source) noexcept nogil:
     cdef const char *key = source.cursor.key
     cdef size_t size = source.cursor.key_size
-    cdef uint64_t first
-    if merge.shared:
-        first = key_word(key, size) & merge.shared_mask
-        if first != merge.shared_word or size < merge.shared:       # outside the reader's bounds
-            source.prefix = <uint64_t> -1 if first > merge.shared_word else 0
-            source.rest_size = <uint32_t> LONG_KEY
-            return
-        key += merge.shared
-        size -= merge.shared
-    source.prefix = key_word(key, size)
-    source.rest_size = <uint32_t> size if size <= 8 else <uint32_t> LONG_KEY
+    cdef size_t shared = merge.shared_size
+    cdef uint64_t inversion = -<uint64_t> merge.backward
+    cdef int side = compare_keys(key, min(size, shared), merge.shared, shared)
+    if side:                         # before or after all keys with that prefix
+        source.prefix = (<uint64_t> -1 if side > 0 else 0) ^ inversion
+        source.rest_size = <uint32_t> LONG_KEY
+    else:
+        source.prefix = key_word(key + shared, size - shared) ^ inversion
+        source.rest_size = <uint32_t> (size - shared) if size - shared <= 8 else <uint32_t> LONG_KEY
+
+
+cdef void _share(MergeCursor *merge, const char *key, size_t size) noexcept nogil:
+    """Abbreviates all keys anew, after this prefix. Their order stays the same."""
+    cdef size_t slot
+    merge.ties, merge.shared_size = 0, min(size, <size_t> MOST_SHARED_BYTES)
+    memcpy(merge.shared, key, merge.shared_size)
+    for slot in range(merge.live):
+        _load_prefix(merge, &merge.heap[slot])
+
+
+cdef size_t _common_size(const char *a, size_t a_size, const char *b, size_t b_size) noexcept nogil:
+    cdef size_t size = 0, most = min(a_size, b_size, <size_t> MOST_SHARED_BYTES + 8)
+    while size < most and a[size] == b[size]:
+        size += 1
+    return size
+
+
+cdef void _guess_shared(MergeCursor *merge) noexcept nogil:
+    """Lays the abbreviations over the byte in which the two best keys differ, but not beyond the end of the key."""
+    cdef const Cursor *best = merge.heap[0].cursor
+    cdef const Cursor *second = merge.heap[_first_child(merge, 0)].cursor
+    cdef size_t common = _common_size(best.key, best.key_size, second.key, second.key_size)
+    cdef size_t end = min(common + 8 - EQUAL_BYTES, <size_t> best.key_size)
+    _share(merge, best.key, end - 8 if end > 8 else 0)
+
+
+cdef inline void _review_shared(MergeCursor *merge) noexcept nogil:
+    """A guess takes a step for each source, so it waits for as many ties."""
+    if merge.ties > merge.live > 1:
+        _guess_shared(merge)
+
+
+cdef int _break_tie(MergeCursor *merge, const HeapItem *a, const HeapItem *b) noexcept nogil:
+    cdef int order
+    if a.rest_size == <uint32_t> LONG_KEY or b.rest_size == <uint32_t> LONG_KEY:
+        order = compare_keys(a.cursor.key, a.cursor.key_size, b.cursor.key, b.cursor.key_size)
+        merge.ties += order != 0
+    else:
+        order = <int> a.rest_size - <int> b.rest_size
+    if order == 0:
+        order = (a.cursor.ts < b.cursor.ts) - (a.cursor.ts > b.cursor.ts)
+    return -order if merge.backward else order
 
 
 # < 0: a's entry comes before b's in the direction of the merge. 0: both are the same version.
-cdef inline int _order(const MergeCursor *merge, const HeapItem *a, const HeapItem *b) noexcept nogil:
-    cdef int order
+cdef inline int _order(MergeCursor *merge, const HeapItem *a, const HeapItem *b) noexcept nogil:
     if a.prefix != b.prefix:
-        order = -1 if a.prefix < b.prefix else 1
-    elif a.rest_size == <uint32_t> LONG_KEY or b.rest_size == <uint32_t> LONG_KEY:
-        order = compare_positions(a.cursor, b.cursor)
-    elif a.rest_size != b.rest_size:
-        order = -1 if a.rest_size < b.rest_size else 1
-    else:
-        order = (a.cursor.ts < b.cursor.ts) - (a.cursor.ts > b.cursor.ts)
-    return -order if merge.backward else order
+        return -1 if a.prefix < b.prefix else 1
+    return _break_tie(merge, a, b)
 
 
 cdef inline bint _have_same_key(const HeapItem *a, const HeapItem *b) noexcept nogil:
@@ -89,25 +127,32 @@ cdef inline bint _have_same_key(const HeapItem *a, const HeapItem *b) noexcept n
         a.cursor.key, b.cursor.key, a.cursor.key_size) == 0)
 
 
-cdef inline bint _comes_first(const MergeCursor *merge, const HeapItem *a, const HeapItem *b) noexcept nogil:
-    cdef int order = _order(merge, a, b)
+cdef inline bint _comes_first(MergeCursor *merge, const HeapItem *a, const HeapItem *b) noexcept nogil:
+    cdef int order
+    if a.prefix != b.prefix:
+        return a.prefix < b.prefix
+    order = _break_tie(merge, a, b)
     return order < 0 or (order == 0 and a.index < b.index)
 
 
-cdef inline size_t _first_child(const MergeCursor *merge, size_t slot) noexcept nogil:
+cdef inline size_t _first_child(MergeCursor *merge, size_t slot) noexcept nogil:
     """The child of `slot` that comes first; `merge.live` or more when there is none."""
     cdef size_t child = 2 * slot + 1
-    if child + 1 < merge.live and _comes_first(merge, &merge.heap[child + 1], &merge.heap[child]):
-        return child + 1
+    if child + 1 < merge.live:       # an addition, since the processor could not foresee a branch
+        child += _comes_first(merge, &merge.heap[child + 1], &merge.heap[child])
     return child
 
 
+cdef inline uint64_t _runner_up(const MergeCursor *merge) noexcept nogil:
+    """The first abbreviation after the root's slot. An entry with a smaller one comes before all of the others."""
+    if merge.live > 2:
+        return min(merge.heap[1].prefix, merge.heap[2].prefix)
+    return merge.heap[1].prefix if merge.live == 2 else <uint64_t> -1
+
+
 cdef inline void _sift_down(MergeCursor *merge, size_t slot) noexcept nogil:
+    cdef HeapItem moving = merge.heap[slot]
     cdef size_t child = _first_child(merge, slot)
-    cdef HeapItem moving
-    if child >= merge.live or not _comes_first(merge, &merge.heap[child], &merge.heap[slot]):
-        return
-    moving = merge.heap[slot]
     while child < merge.live and _comes_first(merge, &merge.heap[child], &moving):
         merge.heap[slot] = merge.heap[child]
         slot = child
@@ -164,40 +209,28 @@ cdef inline int _show_root(MergeCursor *merge) noexcept nogil:
     return 1
 
 
-cdef int _root_moved(MergeCursor *merge, int moved) noexcept nogil:
+cdef inline int _root_moved(MergeCursor *merge, int moved, uint64_t runner_up) noexcept nogil:
     """Makes the best entry current after a move of the root's source that returned `moved`."""
-    cdef HeapItem *top = merge.heap
-    cdef const Cursor *old_root = top.cursor
-    cdef size_t child
-    cdef int status
-    if merge.rival:
-        if moved == 1:
-            _load_prefix(merge, top)
-            if _order(merge, top, &merge.heap[merge.rival]) < 0:
-                return _show_root(merge)
-        merge.rival = 0
-    status = _reload_and_sift(merge, 0, moved)
-    if status < 0:
-        return status
-    if merge.live > 1 and top.cursor == old_root:    # the same source may well win again
-        child = _first_child(merge, 0)
-        if _order(merge, top, &merge.heap[child]) < 0:
-            merge.rival = child
+    if _reload(merge, 0, moved) < 0:
+        return moved
+    if moved == 0 or merge.heap[0].prefix >= runner_up:
+        _sift_down(merge, 0)
     return _show_root(merge)
 
 
 cdef int _step(MergeCursor *merge) noexcept nogil:
     cdef HeapItem *top = merge.heap
     cdef size_t child
-    cdef int status
-    while merge.live > 1 and merge.rival == 0:       # skip copies of the current version in other sources
+    cdef int moved
+    _review_shared(merge)
+    while top.prefix == _runner_up(merge) and merge.live > 1:    # skip copies of the current version in other sources
         child = _first_child(merge, 0)
         if _order(merge, &merge.heap[child], top) != 0:
             break
-        status = _advance(merge, child)
-        if status < 0:
-            return status
-    return _root_moved(merge, top.cursor.previous(top.cursor) if merge.backward else top.cursor.next(top.cursor))
+        if _advance(merge, child) < 0:
+            return merge.failure
+    moved = top.cursor.previous(top.cursor) if merge.backward else top.cursor.next(top.cursor)
+    return _root_moved(merge, moved, _runner_up(merge))
 
 
 cdef inline void _add_live(MergeCursor *merge, size_t slot) noexcept nogil:
@@ -216,7 +249,7 @@ cdef void _make_heap(MergeCursor *merge) noexcept nogil:
         _sift_down(merge, slot)
 
 
-cdef inline bint _is_heap(const MergeCursor *merge) noexcept nogil:
+cdef inline bint _is_heap(MergeCursor *merge) noexcept nogil:
     cdef const HeapItem *parent
     cdef const HeapItem *source
     cdef size_t slot
@@ -243,8 +276,8 @@ cdef int _turn(MergeCursor *merge) noexcept nogil:
     cdef Cursor *cursor
     cdef int moved, order
     merge.backward = not merge.backward
-    merge.rival = 0
     merge.live = 1
+    _load_prefix(merge, merge.heap)
     for slot in range(1, merge.count):
         cursor = merge.heap[slot].cursor
         if slot < old_live:
@@ -283,18 +316,24 @@ cdef int _merge_previous(Cursor *self) noexcept nogil:
 
 
 cdef int _merge_next_key(Cursor *self) noexcept nogil:
+    cdef MergeCursor *merge = <MergeCursor *> self
+    cdef uint64_t runner_up
+    if merge.live == 0 or (merge.backward and _turn(merge) < 0):
+        return merge.failure
+    _review_shared(merge)
+    runner_up = _runner_up(merge)
+    if merge.heap[0].prefix == runner_up:
+        return _all_leave_key(merge)
+    return _root_moved(merge, merge.heap[0].cursor.next_key(merge.heap[0].cursor), runner_up)
+
+
+cdef int _all_leave_key(MergeCursor *merge) noexcept nogil:
     """The sources on the current key form a subtree at the root of the heap. Each skips the key by itself; then the
     heap order is restored once, from the bottom up."""
-    cdef MergeCursor *merge = <MergeCursor *> self
     cdef Step *steps = merge.steps
     cdef size_t count = 1, i = 0, child
     cdef bint most_moved
     cdef Cursor *top
-    if merge.live == 0 or (merge.backward and _turn(merge) < 0):
-        return merge.failure
-    top = merge.heap[0].cursor
-    if merge.rival and not _have_same_key(merge.heap, &merge.heap[merge.rival]):
-        return _root_moved(merge, top.next_key(top))
     steps[0].slot = 0
     while i < count:
         for child in range(2 * steps[i].slot + 1, min(2 * steps[i].slot + 3, merge.live)):
@@ -302,15 +341,12 @@ cdef int _merge_next_key(Cursor *self) noexcept nogil:
                 steps[count].slot = <uint32_t> child
                 count += 1
         i += 1
-    if count == 1:
-        return _root_moved(merge, top.next_key(top))
     # All move before any key is read: a load right after the stores that assemble a table's key stalls the processor.
     for i in range(count - 1, -1, -1):
         top = merge.heap[steps[i].slot].cursor
         steps[i].moved = top.next_key(top)
         if steps[i].moved < 0:
             return _fail_merge(merge, steps[i].moved)
-    merge.rival = 0
     most_moved = 2 * count > merge.live              # they usually meet again on the next key, in the same order
     for i in range(count - 1, -1, -1):
         if most_moved:
@@ -328,7 +364,6 @@ cdef int _merge_move(MergeCursor *merge, Move move, const char *key, size_t key_
     cdef int moved
     merge.live = 0
     merge.failure = 0
-    merge.rival = 0
     merge.backward = move == TO_LAST or move == BEFORE_KEY
     for slot in range(merge.count):
         cursor = merge.heap[slot].cursor
@@ -408,11 +443,5 @@ cdef bint is_merge_cursor(const Cursor *cursor) noexcept nogil:
 
 cdef void merge_set_bounds(Cursor *cursor, const char *start, size_t start_size, const char *stop,
                            size_t stop_size) noexcept nogil:
-    cdef MergeCursor *merge = <MergeCursor *> cursor
-    if not is_merge_cursor(cursor):
-        return
-    while merge.shared < min(start_size, stop_size, <size_t> 8) and start[merge.shared] == stop[merge.shared]:
-        merge.shared += 1
-    if merge.shared:
-        merge.shared_mask = <uint64_t> -1 << (64 - 8 * merge.shared)
-        merge.shared_word = bound_word(start, start_size) & merge.shared_mask
+    if is_merge_cursor(cursor):
+        _share(<MergeCursor *> cursor, start, _common_size(start, start_size, stop, stop_size))

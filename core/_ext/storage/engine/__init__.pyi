@@ -3,6 +3,7 @@ from .control import *
 from .engine import *
 from .feed import *
 from .keyspace import *
+from .pairs import *
 from .quorum import *
 from .replay import *
 from .routed import *

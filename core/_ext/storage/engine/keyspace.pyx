@@ -230,6 +230,8 @@ cdef object read_key(Engine engine, uint8_t prefix, object key, uint64_t snapsho
 cdef inline object keys_of_caller(Reader keys):
     """The keys of the transaction or session that takes a call of `db.kv`, or None. `db.kv` has `_threads` and
     `_keys_of_caller()`; the engine's own keyspaces and all snapshots belong to no caller."""
+    if keys.snapshot_ts:
+        return None
     cdef bint is_outside = get_value(INNERMOST) is None
     if (is_outside and not KEYS_IN_SESSION) or type(keys) is KeySpace or not isinstance(keys, KeySpace):
         return None
@@ -287,14 +289,7 @@ cdef class Reader:
 
     def range_scan(self, start, count):
         """The first `count` (key, value) pairs with key >= start as a list: scan() for short ranges, in one call."""
-        if (inside := keys_of_caller(self)) is not None:
-            return list(inside.scan(start, None, False, count))
-        cdef Scan scan = self.scan(start, None, False, count)
-        cdef list rows = []
-        while not scan.is_at_end and scan.refill():
-            while scan.row_next != scan.row_count:
-                rows.append(scan.take_row())
-        return rows
+        return list(self.scan(start, None, False, count))
 
     def changed_since(self, uint64_t timestamp, start=None, stop=None):
         """Whether a key with start <= key < stop was written or deleted after commit timestamp `timestamp`. Also True

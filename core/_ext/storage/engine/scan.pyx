@@ -8,8 +8,6 @@ may have rows of it.
 """
 cimport cython
 from cpython.bytes cimport PyBytes_FromStringAndSize
-from cpython.ref cimport Py_INCREF
-from cpython.tuple cimport PyTuple_New, PyTuple_SET_ITEM
 from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc, realloc
@@ -29,10 +27,20 @@ from phantomdb.core._ext.storage.value_log cimport ValuePointer, value_log_read
 cdef enum:
     SCAN_FIRST_ROWS = 24
     SCAN_FIRST_BYTES = 1024          # malloc keeps blocks up to this size at hand
+    SCAN_SPARE_BYTES = 65536         # a larger buffer is not kept for the next scan
     SCAN_MAX_ROWS = 512
+    SCAN_LEAST_ROWS = 128            # that there is room for, so that the spare memory suits most scans as it is
     SCAN_BUFFER_BYTES = 262144       # a refill stops when it holds this much
     SCAN_CACHED_BLOCKS = 64          # blocks a scan may add to the cache
     SCAN_READAHEAD_BYTES = 131072
+
+cdef struct ScanMemory:
+    char *buffer
+    size_t capacity
+    Row *rows
+
+# What the last scan left to the next, which would spend a twentieth of a short range in malloc. Guarded by the GIL.
+cdef ScanMemory _spare
 
 
 @cython.no_gc_clear                  # __dealloc__ needs the engine, even when a cycle is collected
@@ -42,10 +50,18 @@ cdef class Scan:
     def __init__(self):
         raise TypeError("a Scan is made by scan()")
 
+    def __cinit__(self):
+        self.buffer, self.buffer_capacity, self.rows = _spare.buffer, _spare.capacity, _spare.rows
+        _spare.buffer, _spare.capacity, _spare.rows = NULL, 0, NULL
+
     def __dealloc__(self):
         self.release()
-        free(self.buffer)
-        free(self.rows)
+        forget_pairs()
+        if _spare.rows == NULL and self.rows != NULL and self.buffer_capacity <= SCAN_SPARE_BYTES:
+            _spare.buffer, _spare.capacity, _spare.rows = self.buffer, self.buffer_capacity, self.rows
+        else:
+            free(self.buffer)
+            free(self.rows)
 
     cdef void release(self) noexcept:
         if self.engine is not None and is_inherited(self.engine):
@@ -67,28 +83,25 @@ cdef class Scan:
     def __iter__(self):
         return self
 
+    def __length_hint__(self):
+        """Lets list() make room for a short range at once."""
+        cdef uint64_t most = self.row_count - self.row_next + (0 if self.is_at_end else self.remaining)
+        return most if self.remaining <= SCAN_MAX_ROWS else 0
+
     def __next__(self):
         if self.is_filling:                                 # a refill may reallocate rows and buffer
             raise ValueError("the scan is being read by another thread")
         if self.row_next == self.row_count:
             if self.is_at_end or self.refill() == 0:
                 raise StopIteration
-        return self.take_row()
+        return Scan.take_row(self)
 
     cdef object take_row(self):
         """The next gathered row as a (key, value) tuple."""
-        cdef Row *row
-        cdef object pair, key, value
-        row = &self.rows[self.row_next]
+        cdef Row *row = &self.rows[self.row_next]
         self.row_next += 1
-        key = PyBytes_FromStringAndSize(self.buffer + row.key_offset, row.key_size)
-        value = PyBytes_FromStringAndSize(self.buffer + row.value_offset, row.value_size)
-        pair = PyTuple_New(2)
-        Py_INCREF(key)
-        PyTuple_SET_ITEM(pair, 0, key)
-        Py_INCREF(value)
-        PyTuple_SET_ITEM(pair, 1, value)
-        return pair
+        return pair_of(PyBytes_FromStringAndSize(self.buffer + row.key_offset, row.key_size),
+                       PyBytes_FromStringAndSize(self.buffer + row.value_offset, row.value_size))
 
     cdef int append_row(self) noexcept nogil:
         """Appends the cursor's row to the buffer. Returns 0 or a status."""
@@ -141,7 +154,7 @@ cdef class Scan:
                         self.engine, self.cursor.dead.snapshot):             # uncommitted writes may hide old rows
                     read_cursor_add_watermark(self.cursor, &self.engine.watermarks)
                 return moved
-            status = self.append_row()
+            status = Scan.append_row(self)
             if status < 0:
                 return status
             self.remaining -= 1
@@ -168,13 +181,14 @@ cdef class Scan:
         """Replaces the buffered rows by the next; returns their number or a status. The caller sets `is_filling`."""
         cdef int status
         cdef Row *grown
-        cdef bint is_first = self.rows == NULL
+        cdef bint is_first = self.row_count == 0
         self.row_count = self.row_next = 0
         self.buffer_size = 0
-        grown = <Row *> realloc(self.rows, self.row_goal * sizeof(Row))
-        if grown == NULL:
-            return fail(NO_MEMORY, "scan", NULL, <uint64_t> NO_OFFSET)
-        self.rows = grown
+        if self.rows == NULL or self.row_goal > SCAN_LEAST_ROWS:
+            grown = <Row *> realloc(self.rows, max(self.row_goal, <uint32_t> SCAN_LEAST_ROWS) * sizeof(Row))
+            if grown == NULL:
+                return fail(NO_MEMORY, "scan", NULL, <uint64_t> NO_OFFSET)
+            self.rows = grown
         self.token = guard_enter(self.engine.guard)
         status = self.fill()
         if is_first and self.cursor.dead.is_new and status == 0 and self.pages is None:    # a long scan has other costs

@@ -439,6 +439,8 @@ cdef struct NodeCursor:
     uint32_t ahead[PREFETCHERS]      # the node that each reads next; 0: it needs a stretch
     uint32_t stretch                 # the first node of the next stretch; 0: there is none
 
+cdef NodeCursor _blank_cursor        # zeros: calloc would pass by malloc's cache of small blocks
+
 
 # Positions the cursor on a version of a node; node 0 is the end.
 cdef inline int _show(NodeCursor *cursor, uint32_t current, uint32_t link) noexcept nogil:
@@ -607,9 +609,10 @@ cdef void _free(Cursor *self) noexcept nogil:
 
 
 cdef Cursor *memtable_cursor(Memtable *memtable) noexcept nogil:
-    cdef NodeCursor *cursor = <NodeCursor *> calloc(1, sizeof(NodeCursor))
+    cdef NodeCursor *cursor = <NodeCursor *> malloc(sizeof(NodeCursor))
     if cursor == NULL:
         return NULL
+    cursor[0] = _blank_cursor
     cursor.memtable = memtable_retain(memtable)
     cursor.base.seek_first = _seek_first
     cursor.base.seek_last = _seek_last

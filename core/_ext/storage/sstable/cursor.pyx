@@ -16,9 +16,9 @@ tells why that is safe), so the block found may be one too early; then the searc
 """
 cimport cython
 from cpython.bytes cimport PyBytes_AsString, PyBytes_FromStringAndSize
-from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
-from libc.stdlib cimport calloc, free, malloc
+from libc.stdlib cimport free, malloc
 from libc.string cimport memcmp, memcpy
 
 from phantomdb.core._ext.storage cimport (TABLE_CURSOR, OwnedBytes, count_birth, count_death, guard_enter, guard_exit,
@@ -31,8 +31,8 @@ from phantomdb.core._ext.support cimport (CORRUPTION, NO_MEMORY, NO_OFFSET, OK, 
 cdef enum:
     SHORT_SUFFIX_BYTES = 16
     CACHE_LINE_BYTES = 64
-    PREFETCHED_BYTES = 4096          # of a block
-    HEADER_LINES = 6                 # of a frame, which hold the descriptors of a usual block
+    LEAD_BYTES = 1024                # how far ahead of the cursor the payload is prefetched
+    HEADER_LINES = 4                 # of a frame, which hold the descriptors of a usual block
     STEPS_BEFORE_SEEK = 8            # over versions of one key
 
 
@@ -56,7 +56,8 @@ cdef struct TablesCursor:
     const uint32_t *descriptors
     const char *ts_deltas
     const char *payload
-    const char *ahead                # about the payload of the block that comes next; only ever prefetched
+    int64_t lead                     # LEAD_BYTES in the direction of the scan
+    const char *beyond               # stands for `payload` where the lead is in the next block; only ever prefetched
     HeapBuffer key
     OwnedBytes skipped_key           # the key that _next_key skips, if that takes a new block or a seek
     uint32_t fill_budget
@@ -67,6 +68,8 @@ cdef struct TablesCursor:
 
 cdef enum:
     NO_BLOCK = 0xFFFFFFFF
+
+cdef TablesCursor _blank_cursor      # zeros: calloc would pass by malloc's cache of small blocks
 
 
 # ---- frames
@@ -140,18 +143,20 @@ cdef int _damaged_block(TablesCursor *cursor, const char *message, uint32_t numb
     return fail(CORRUPTION, message, cursor.tables[cursor.position].path, cursor.reader.offsets[number])
 
 
-# Cached blocks lie anywhere in memory, so the processor cannot foresee the next. Its start is prefetched here, and a
-# part of its payload with each step. The frame may be evicted meanwhile, which does a prefetch no harm.
-cdef inline void _look_ahead(TablesCursor *cursor, uint32_t number, uint32_t payload_offset) noexcept nogil:
+# Cached blocks lie anywhere in memory, so the processor cannot foresee the next. Its start is prefetched here, and its
+# payload by the last steps in this block. The frame may be evicted meanwhile, which does a prefetch no harm.
+cdef inline void _look_ahead(TablesCursor *cursor, uint32_t current, bint is_backward) noexcept nogil:
     cdef const Frame *frame = NULL
-    cdef uint32_t line
+    cdef uint32_t line, number = current - 1 if is_backward else current + 1
     if number < cursor.reader.block_count:
         frame = <Frame *> load_ptr(<void **> &cursor.reader.frames[number])
     if frame == NULL:
         frame = cursor.frame
     for line in range(HEADER_LINES):
         prefetch(<const char *> frame + line * CACHE_LINE_BYTES)
-    cursor.ahead = frame.data + payload_offset
+    cursor.lead = -LEAD_BYTES if is_backward else LEAD_BYTES
+    cursor.beyond = frame.data + (cursor.payload - cursor.frame.data)
+    cursor.beyond += cursor.payload_size if is_backward else -<int64_t> cursor.payload_size
 
 
 cdef int _enter_block(TablesCursor *cursor, uint32_t number) noexcept nogil:
@@ -181,7 +186,7 @@ cdef int _enter_block(TablesCursor *cursor, uint32_t number) noexcept nogil:
     cursor.entry_count = header.entry_count
     cursor.payload_size = header.payload_size
     cursor.payload = frame.data + header.payload_offset
-    _look_ahead(cursor, number - 1 if number + 1 == cursor.last_block else number + 1, header.payload_offset)
+    _look_ahead(cursor, number, number + 1 == cursor.last_block)
     cursor.last_block = number
     cursor.descriptors = block_descriptors(frame.data)
     cursor.ts_deltas = <const char *> (cursor.descriptors + header.entry_count)
@@ -209,6 +214,8 @@ cdef int _show(TablesCursor *cursor, uint32_t entry) noexcept nogil:
     cdef uint32_t i
     cdef uint64_t delta = 0
     cdef const char *p = cursor.ts_deltas + <size_t> entry * cursor.ts_width
+    cdef int64_t lead = start + cursor.lead
+    cdef const char *ahead = (cursor.payload if <uint64_t> lead < cursor.payload_size else cursor.beyond) + lead
     if entry + 1 < cursor.entry_count:
         end = cursor.descriptors[entry + 1] & 0xFFFF
     if cursor.ts_mask:
@@ -216,8 +223,8 @@ cdef int _show(TablesCursor *cursor, uint32_t entry) noexcept nogil:
     else:
         for i in range(cursor.ts_width):
             delta |= <uint64_t> <uint8_t> p[i] << (8 * i)
-    prefetch(cursor.ahead + start)
-    prefetch(cursor.ahead + start + CACHE_LINE_BYTES)
+    prefetch(ahead)
+    prefetch(ahead + CACHE_LINE_BYTES)
     _copy_suffix(cursor, cursor.payload + start, suffix_size)
     cursor.entry = entry
     cursor.row.key_size = cursor.prefix_size + suffix_size
@@ -239,11 +246,15 @@ cdef void _close_table(TablesCursor *cursor) noexcept nogil:
 
 
 cdef int _open_table(TablesCursor *cursor, size_t position) noexcept nogil:
+    cdef int status
     if cursor.reader != NULL and cursor.position == position:
         return OK
     _close_table(cursor)
     cursor.position = position
-    return table_open_reader(cursor.tables[position], &cursor.reader)
+    status = table_open_reader(cursor.tables[position], &cursor.reader)
+    if status >= 0:                      # with one version for each key, the next entry has the next key
+        cursor.row.next_key = _next if cursor.reader.footer.key_count == cursor.reader.footer.entry_count else _next_key
+    return status
 
 
 # Moves to the first entry of table `position`, or of the next one that has any.
@@ -316,26 +327,17 @@ cdef int _find_block(TablesCursor *cursor, const char *key, size_t key_size, uin
     return OK
 
 
-# Each jump of a binary search in the block is a cache miss, and the scan then reads it line by line. Fetching all lines
-# at once costs little more than fetching one.
-cdef inline void _prefetch_block(const Frame *frame) noexcept nogil:
-    cdef size_t offset = CACHE_LINE_BYTES, end = frame.size
-    if end > PREFETCHED_BYTES:
-        end = PREFETCHED_BYTES
-    while offset < end:
-        prefetch(frame.data + offset)
-        offset += CACHE_LINE_BYTES
-
-
 # 1: the cursor is on the first entry of the open table with a key >= `key`. 0: it has none.
 cdef int _seek_in_table(TablesCursor *cursor, const char *key, size_t key_size) noexcept nogil:
     cdef uint32_t number = 0, index
+    cdef const Frame *frame
     cdef int status = _find_block(cursor, key, key_size, &number)
     while status >= 0 and number < cursor.reader.block_count:
+        if (frame := <Frame *> load_ptr(<void **> &cursor.reader.frames[number])) != NULL:
+            prefetch_frame(frame)        # or each jump of the binary search would wait for memory
         status = _enter_block(cursor, number)
         if status < 0:
             break
-        _prefetch_block(cursor.frame)
         index = block_seek(cursor.frame.data, key, key_size)
         if index < cursor.entry_count:
             return _show(cursor, index)
@@ -465,10 +467,11 @@ cdef void _free(Cursor *self) noexcept nogil:
 
 
 cdef Cursor *tables_cursor(Table **tables, size_t count, uint32_t fill_cache, size_t readahead_bytes) noexcept nogil:
-    cdef TablesCursor *cursor = <TablesCursor *> calloc(1, sizeof(TablesCursor))
+    cdef TablesCursor *cursor = <TablesCursor *> malloc(sizeof(TablesCursor))
     if cursor == NULL:
         fail(NO_MEMORY, "no memory for a cursor", NULL, <uint64_t> NO_OFFSET)
         return NULL
+    cursor[0] = _blank_cursor
     cursor.tables = tables
     cursor.count = count
     cursor.fill_budget = fill_cache

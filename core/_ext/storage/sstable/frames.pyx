@@ -16,7 +16,7 @@ from posix.mman cimport munmap
 
 from phantomdb.core._ext.storage cimport FRAME, count_birth, count_death, map_aligned_page
 from phantomdb.core._ext.support cimport (HUGE_PAGE_BYTES, add_u32, advise_huge_pages, mutex_destroy, mutex_init,
-                                          mutex_lock, mutex_unlock, sub_u32)
+                                          mutex_lock, mutex_unlock, prefetch, sub_u32)
 
 cdef extern from *:
     """
@@ -32,6 +32,7 @@ cdef enum:
     ALLOCATION_BYTES = 16            # malloc's approximate overhead per allocation
     FRAME_BYTES_MAX = 0x7FFFFFFF     # `size` and `charge` have 32 bits
     LINE_BYTES = 64
+    PREFETCHED_LINES = 64            # of a frame: a block of the default size
     POISON = 0xDB
 
 cdef bint _poison = False            # constant after test setup
@@ -159,6 +160,13 @@ cdef Frame *frame_new(FramePool *pool, size_t size) noexcept nogil:
     frame.chunk = chunk
     count_birth(FRAME)
     return frame
+
+
+# Fetching all lines at once costs little more than waiting for a few. It reads nothing, so the frame may be gone.
+cdef inline void prefetch_frame(const Frame *frame) noexcept nogil:
+    cdef size_t line
+    for line in range(PREFETCHED_LINES):
+        prefetch(<const char *> frame + line * LINE_BYTES)
 
 
 cdef Frame *frame_retain(Frame *frame) noexcept nogil:

@@ -81,6 +81,7 @@ cdef int reader_unpack_block(TableReader *reader, uint32_t number, const char *s
     frame = frame_new(reader.cache.pool if reader.cache != NULL else NULL, raw_size)
     if frame == NULL:
         return _no_memory(reader)
+    prefetch_frame(frame)                # it was evicted because nobody had used it for long
     status = _unpack_piece(reader, stored, size, offset, frame.data, raw_size)
     if status >= 0 and block_decode(frame.data, raw_size) < 0:
         status = _damaged(reader, "a block's structure is wrong", offset)

@@ -15,7 +15,6 @@ key, and again whenever it leaves the fragment for which that answer holds (tomb
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
-from libc.string cimport memset
 
 from phantomdb.core._ext.storage.sstable cimport KIND_DELETE
 from phantomdb.core._ext.storage cimport (READ_CURSOR, OwnedBytes, copy_bytes, count_birth, count_death, key_after,
@@ -58,6 +57,8 @@ cdef struct Reader:                  # what a ReadCursor * points to
     uint64_t oldest_ts               # of its rows so far
     OwnedBytes key                   # a copy of the current key
     OwnedBytes value                 # reverse only: its best version so far
+
+cdef Reader _blank_reader            # zeros: a memset would become a calloc, which passes by malloc's cache
 
 
 cdef inline bint _same_key(const Reader *reader) noexcept nogil:
@@ -262,7 +263,7 @@ cdef ReadCursor *read_cursor_new(Cursor *source, uint64_t snapshot, const View *
     if reader == NULL:
         source.free(source)
         return NULL
-    memset(reader, 0, sizeof(Reader))
+    reader[0] = _blank_reader
     count_birth(READ_CURSOR)
     reader.source = source
     reader.snapshot = reader.oldest_ts = reader.row.dead.snapshot = snapshot

@@ -139,6 +139,31 @@ def test_a_merge_leaves_a_source_when_another_has_the_next_key(seed: int) -> Non
                     assert move() == model.to(model.at + step)
 
 
+@pytest.mark.parametrize("seed", range(20))
+def test_a_merge_keeps_its_order_while_the_common_prefix_of_its_keys_changes(seed: int) -> None:
+    """Groups of keys whose prefixes are shorter and longer than any that abbreviations can leave out."""
+    choose = random.Random(seed)
+    heads = [choose.choice([b"\0", b"k", b"\xff"]) * choose.choice([0, 3, 8, 9, 20, 127, 128, 140]) for _ in range(5)]
+    places = {
+        (choose.choice(heads) + bytes(choose.choices(b"\0k\xff", k=choose.randrange(12))), choose.randrange(1, 5))
+        for _ in range(600)
+    }
+    rows = sorted(((key, ts, choose.choice([PUT, PUT, DELETE]), b"") for key, ts in places), key=place)
+    sources = [[row for row in rows if choose.random() < share] for share in (0.02, 0.2, 0.5, 0.5, 0.3)[seed % 4 :]]
+    probe, model = CursorProbe(sources), Model(merged(sources))
+    for _ in range(30):
+        key = choose.choice(model.rows)[0]
+        assert probe.seek(key) == model.to(model.first_at_least(key))
+        for step, move in choose.choices([(1, probe.next), (-1, probe.previous)], k=3):
+            for _ in range(choose.randrange(40)):
+                if model.at >= 0:
+                    assert move() == model.to(model.at + step)
+    for start, stop in [(b"", b"\xff" * 200), *(sorted(row[0] for row in choose.sample(rows, 2)) for _ in range(5))]:
+        expected = [row for row in visible(model.rows, 3, []) if start <= row[0] < stop]
+        assert read_rows(sources, 3, start=start, stop=stop)[0] == expected
+        assert read_rows(sources, 3, start=start, stop=stop, reverse=True)[0] == expected[::-1]
+
+
 def test_a_merge_of_no_sources_is_empty() -> None:
     probe = CursorProbe([])
     assert probe.first() is probe.last() is probe.seek(b"a") is probe.seek_before(b"a") is probe.next() is None

@@ -188,6 +188,18 @@ def test_next_key_skips_all_versions_of_a_key(tmp_path: Path, versions: int) -> 
     assert scan.previous() == entries[51 * versions - 1 if versions > 1 else 51]
 
 
+def test_next_key_goes_through_tables_with_one_version_of_each_key_and_with_several(tmp_path: Path) -> None:
+    tables, handles, newest = TableCacheHandle.create(files, 1 << 24, 8), [], []
+    for number, versions in enumerate([1, 3, 1, 1, 2]):
+        entries = [(b"%d%02d" % (number, key), ts, PUT, b"v") for key in range(20) for ts in range(versions, 0, -1)]
+        path = str(tmp_path / str(number))
+        handles.append(TableHandle.create(tables, path, write_table(files, path, entries)))
+        newest += entries[::versions]
+    scan = TableScan(handles)
+    assert [scan.first(), *iter(scan.next_key, None)] == newest
+    assert [scan.seek(b"105"), *iter(scan.next_key, None)] == newest[25:]
+
+
 def test_keys_with_long_common_parts_are_found_through_cut_index_keys(tmp_path: Path) -> None:
     """Separators longer than the index holds: every search starts too early and walks on."""
     entries: list[Entry] = []
