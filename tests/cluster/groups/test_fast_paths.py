@@ -1,15 +1,21 @@
-"""A request that the server's loop would answer itself gets a thread when it needs another node."""
+"""A request that the server's loop would answer itself gets a thread when it needs another node, and only then."""
 
 from __future__ import annotations
 
-from contextlib import closing
+import itertools
+from contextlib import ExitStack, closing
+from functools import partial
 from pathlib import Path
 
 import psycopg
 import pymongo
 import pytest
 
-from tests.support.cluster.servers import spread, status
+from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.tasks import Coro
+from phantomdb.cluster.transactions.leadership import Leadership
+from phantomdb.server.node.hosting import NodeHost
+from tests.support.cluster.servers import eventually, spread, status
 from tests.support.cluster.sharded_nodes import Cluster
 
 KEYS = range(20)  # some lie in each group
@@ -40,3 +46,40 @@ def test_repeated_reads_of_all_protocols_reach_groups_on_other_nodes(tmp_path: P
             read_all()  # the connections learn these reads while all rows are near
             spread(cluster.any)
             read_all()
+
+
+@pytest.mark.slow
+def test_without_leases_a_repeated_transaction_at_its_rows_needs_no_thread_and_no_round_of_their_group(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    slow_steps, run, confirm = list[object](), NodeHost.run, Leadership.confirm
+
+    def noting_confirm(leadership: Leadership) -> Coro[None]:
+        slow_steps.extend([leadership] * (leadership.group != ROOT))
+        return confirm(leadership)
+
+    def is_quick(link: psycopg.Connection, key: int) -> bool:
+        other.execute("UPDATE stock SET amount = %s WHERE id = %s", [amount := next(amounts), key])
+        slow_steps.clear()
+        link.execute("BEGIN")
+        link.execute("UPDATE stock SET amount = amount + 1 WHERE id = %s", [key])
+        assert link.execute("SELECT amount FROM stock WHERE id = %s", [key]).fetchall() == [(amount + 1,)]
+        link.execute("COMMIT")
+        return not slow_steps
+
+    def connected(node: int) -> psycopg.Connection:
+        url = f"postgresql://{cluster.nodes[node].address}/main"
+        return stack.enter_context(psycopg.connect(url, autocommit=True, prepare_threshold=0))
+
+    with closing(Cluster(tmp_path)) as cluster, ExitStack() as stack:
+        spread(cluster.begin(3).any)
+        eventually(cluster.leaders_are_as_mapped)
+        other, amounts = connected(1), itertools.count(0, 10)
+        other.execute("CREATE TABLE stock (id int PRIMARY KEY, amount int) PARTITION BY HASH (id)")
+        other.execute("INSERT INTO stock SELECT generate_series(0, %s), 0", [KEYS[-1]])
+        plans = [str(other.execute(f"EXPLAIN SELECT * FROM stock WHERE id = {key}").fetchall()) for key in KEYS]
+        monkeypatch.setattr(NodeHost, "run", lambda *given: (slow_steps.append(given[1]), run(*given))[1])
+        monkeypatch.setattr(Leadership, "confirm", noting_confirm)
+        for group in cluster.groups(1).refresh().groups:  # led by the root's leader, and by its followers
+            key = next(key for key in KEYS if f"(group {group.number})" in plans[key])
+            eventually(partial(is_quick, connected(group.leader), key))
