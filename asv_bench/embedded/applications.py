@@ -15,7 +15,6 @@ from __future__ import annotations
 
 import argparse
 import json
-import random
 import sqlite3
 import sys
 import tempfile
@@ -28,6 +27,7 @@ from typing import Any
 
 import phantomdb.dbapi
 from asv_bench.support.options import Parser
+from asv_bench.support.orders import ORDERS, Warehouse, items
 
 TURN_CALLS = 50
 MIX = "orders: the mix"
@@ -147,150 +147,15 @@ def changes_of_rows(db: Engine, kind: str, rows: int, has_children: bool) -> Ite
 
 # -------------------------------------------------------------------- orders
 
-ORDERS = """
-CREATE TABLE warehouse (w integer PRIMARY KEY, tax double precision, ytd bigint);
-CREATE TABLE district (w integer REFERENCES warehouse, d integer, tax double precision, ytd bigint, next_o integer,
-                       PRIMARY KEY (w, d));
-CREATE TABLE customer (w integer, d integer, c integer, first text, last text, balance bigint, payments integer,
-                       deliveries integer, data text, PRIMARY KEY (w, d, c), FOREIGN KEY (w, d) REFERENCES district);
-CREATE INDEX customer_name ON customer (w, d, last, first);
-CREATE TABLE history (w integer, d integer, c integer, amount bigint, at timestamp DEFAULT CURRENT_TIMESTAMP,
-                      FOREIGN KEY (w, d, c) REFERENCES customer);
-CREATE TABLE item (i integer PRIMARY KEY, name text, price bigint);
-CREATE TABLE stock (w integer REFERENCES warehouse, i integer REFERENCES item, quantity integer, ytd integer,
-                    orders integer, data text, PRIMARY KEY (w, i));
-CREATE TABLE orders (w integer, d integer, o integer, c integer, carrier integer, lines integer, PRIMARY KEY (w, d, o),
-                     FOREIGN KEY (w, d, c) REFERENCES customer);
-CREATE INDEX orders_customer ON orders (w, d, c, o);
-CREATE TABLE new_order (w integer, d integer, o integer, PRIMARY KEY (w, d, o),
-                        FOREIGN KEY (w, d, o) REFERENCES orders);
-CREATE TABLE line (w integer, d integer, o integer, n integer, i integer, delivered timestamp, quantity integer,
-                   amount bigint, PRIMARY KEY (w, d, o, n), FOREIGN KEY (w, d, o) REFERENCES orders,
-                   FOREIGN KEY (w, i) REFERENCES stock)"""
-ITEMS, PEOPLE, DISTRICTS = 10_000, 300, range(1, 11)
-
-
-class Warehouse:
-    """The transactions take the number of a district."""
-
-    def __init__(self, db: Engine) -> None:
-        self.db, self.dice = db, random.Random(1)
-        pairs = [(d, n) for d in DISTRICTS for n in range(PEOPLE)]
-        db.script(ORDERS)
-        db.fill("warehouse", [(1, 0.1, 0)])
-        db.fill("district", [(1, d, 0.05, 0, PEOPLE) for d in DISTRICTS])
-        db.fill("customer", [(1, d, c, f"first {c}", f"last {c % 100}", 0, 0, 0, "x" * 400) for d, c in pairs])
-        db.fill("item", [(i, f"item {i}", 100 + i % 9900) for i in range(ITEMS)])
-        db.fill("stock", [(1, i, 10 + i % 90, 0, 0, "y" * 280) for i in range(ITEMS)])
-        db.fill("orders", [(1, d, o, o, None, 10) for d, o in pairs])
-        db.fill("new_order", [(1, d, o) for d, o in pairs if o >= 200])
-        db.fill("line", [(1, d, o, n, self.dice.randrange(ITEMS), None, 5, 500) for d, o in pairs for n in range(10)])
-
-    def next(self, _number: int) -> str:
-        """Runs one transaction of the mix, and returns its name."""
-        (work,) = self.dice.choices(
-            [self.new_order, self.payment, self.status, self.delivery, self.stock_level], [45, 43, 4, 4, 4]
-        )
-        self.db("BEGIN")
-        work(self.dice.choice(DISTRICTS))
-        self.db("COMMIT")
-        return f"orders: {work.__name__}"
-
-    def customer(self, d: int) -> int:
-        if self.dice.random() < 0.4:
-            return self.dice.randrange(PEOPLE)
-        rows = self.db(
-            "SELECT c FROM customer WHERE w = ? AND d = ? AND last = ? ORDER BY first",
-            1,
-            d,
-            f"last {self.dice.randrange(100)}",
-        )
-        return int(rows[len(rows) // 2][0])
-
-    def new_order(self, d: int) -> None:
-        db, c = self.db, self.dice.randrange(PEOPLE)
-        wanted = self.dice.sample(range(ITEMS), self.dice.randint(5, 15))
-        db(
-            "SELECT c.last, w.tax FROM customer c JOIN warehouse w ON w.w = c.w WHERE c.w = ? AND c.d = ? AND c.c = ?",
-            1,
-            d,
-            c,
-        )
-        ((o, _),) = db("SELECT next_o, tax FROM district WHERE w = ? AND d = ?", 1, d)
-        db("UPDATE district SET next_o = next_o + 1 WHERE w = ? AND d = ?", 1, d)
-        db("INSERT INTO orders VALUES (?, ?, ?, ?, NULL, ?)", 1, d, o, c, len(wanted))
-        db("INSERT INTO new_order VALUES (?, ?, ?)", 1, d, o)
-        for n, i in enumerate(wanted):
-            ((price, _),) = db("SELECT price, name FROM item WHERE i = ?", i)
-            ((quantity, _),) = db("SELECT quantity, data FROM stock WHERE w = ? AND i = ?", 1, i)
-            db(
-                "UPDATE stock SET quantity = ?, ytd = ytd + ?, orders = orders + 1 WHERE w = ? AND i = ?",
-                quantity - 5 + (91 if quantity < 15 else 0),
-                5,
-                1,
-                i,
-            )
-            db("INSERT INTO line VALUES (?, ?, ?, ?, ?, NULL, ?, ?)", 1, d, o, n, i, 5, 5 * price)
-
-    def payment(self, d: int) -> None:
-        db, c, amount = self.db, self.customer(d), self.dice.randint(100, 500_000)
-        db("UPDATE warehouse SET ytd = ytd + ? WHERE w = ?", amount, 1)
-        db("UPDATE district SET ytd = ytd + ? WHERE w = ? AND d = ?", amount, 1, d)
-        db("SELECT * FROM customer WHERE w = ? AND d = ? AND c = ?", 1, d, c)
-        db(
-            "UPDATE customer SET balance = balance - ?, payments = payments + 1, data = substr(? || data, 1, 400) "
-            "WHERE w = ? AND d = ? AND c = ?",
-            amount,
-            f"{amount} ",
-            1,
-            d,
-            c,
-        )
-        db("INSERT INTO history (w, d, c, amount) VALUES (?, ?, ?, ?)", 1, d, c, amount)
-
-    def status(self, d: int) -> None:
-        ((o, _),) = self.db(
-            "SELECT o, carrier FROM orders WHERE w = ? AND d = ? AND c = ? ORDER BY o DESC LIMIT 1",
-            1,
-            d,
-            self.customer(d),
-        )
-        self.db("SELECT i, quantity, amount, delivered FROM line WHERE w = ? AND d = ? AND o = ?", 1, d, o)
-
-    def delivery(self, _district: int) -> None:
-        db = self.db
-        for d in DISTRICTS:
-            ((o,),) = db("SELECT min(o) FROM new_order WHERE w = ? AND d = ?", 1, d)
-            if o is not None:
-                db("DELETE FROM new_order WHERE w = ? AND d = ? AND o = ?", 1, d, o)
-                ((c,),) = db("UPDATE orders SET carrier = ? WHERE w = ? AND d = ? AND o = ? RETURNING c", 3, 1, d, o)
-                db("UPDATE line SET delivered = CURRENT_TIMESTAMP WHERE w = ? AND d = ? AND o = ?", 1, d, o)
-                ((total,),) = db("SELECT sum(amount) FROM line WHERE w = ? AND d = ? AND o = ?", 1, d, o)
-                db(
-                    "UPDATE customer SET balance = balance + ?, deliveries = deliveries + 1 "
-                    "WHERE w = ? AND d = ? AND c = ?",
-                    int(total),
-                    1,
-                    d,
-                    c,
-                )
-
-    def stock_level(self, d: int) -> None:
-        ((o,),) = self.db("SELECT next_o FROM district WHERE w = ? AND d = ?", 1, d)
-        self.db(
-            "SELECT count(DISTINCT s.i) FROM line l JOIN stock s ON s.w = l.w AND s.i = l.i "
-            "WHERE l.w = ? AND l.d = ? AND l.o >= ? AND l.o < ? AND s.quantity < ?",
-            1,
-            d,
-            o - 20,
-            o,
-            15,
-        )
+ITEMS, PEOPLE = 10_000, 300
 
 
 def orders(is_ours: bool, options: argparse.Namespace, contents: list[object]) -> Suite:
     with tempfile.TemporaryDirectory() as folder, closing(Engine(is_ours, folder)) as db:
-        yield MIX, Warehouse(db).next, range(options.rows)
+        db.script(ORDERS.format(sharded=""))
+        for table, rows in [("item", items(ITEMS)), *(warehouse := Warehouse(db, 1, ITEMS, PEOPLE)).rows()]:
+            db.fill(table, rows)
+        yield MIX, lambda _: f"orders: {warehouse.next()}", range(options.rows)
         for text in ("SELECT sum(balance), sum(deliveries) FROM customer", "SELECT count(*), sum(amount) FROM line"):
             contents.append([int(value) for value in db(text)[0]])
 
