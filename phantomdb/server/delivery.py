@@ -1,7 +1,7 @@
 """How a request ends that was forwarded to another node or worker, and what may follow.
 
-The forwarders only carry bytes, and report a Delivery: relay.py for HTTP, and node/remote_sessions/ for the protocols
-of PostgreSQL and MongoDB.
+The forwarders only carry bytes, and report a Delivery: relay.py for HTTP, and node/remote_sessions/ for PostgreSQL's
+protocol.
 """
 
 from __future__ import annotations

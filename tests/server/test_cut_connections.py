@@ -269,8 +269,8 @@ CLIENTS = {
     "postgres insert": Client(partial(postgres, INSERT), ("shards",)),
     "postgres select": Client(partial(postgres, SELECT), ("shards",)),
     "postgres transaction": Client(postgres_transaction, ("shards",)),
-    "mongodb": Client(partial(mongodb, retries=False), ("shards",)),
-    "mongodb retryable": Client(partial(mongodb, retries=True), ("shards",), ("client", "inner")),
+    "mongodb": Client(partial(mongodb, retries=False)),
+    "mongodb retryable": Client(partial(mongodb, retries=True), resends=("client",)),
     "http insert": Client(partial(http_sql, INSERT), ("shards",)),
     "http select": Client(partial(http_sql, SELECT), ("shards",)),
     "http transaction": Client(http_transaction, ("workers", "cluster", "shards"), ("inner",)),
@@ -286,8 +286,6 @@ def says_unknown(error: BaseException, link: str) -> bool:
     if link == "client":
         lost = httpx.TransportError, pymongo.errors.AutoReconnect, flight.FlightUnavailableError
         return isinstance(error, lost) or (isinstance(error, psycopg.OperationalError) and error.sqlstate is None)
-    if isinstance(error, pymongo.errors.NotPrimaryError):
-        return bool(error.details["code"] == 11602)
     return isinstance(error, psycopg.errors.TransactionResolutionUnknown) or '"code":"commit_unknown"' in str(error)
 
 

@@ -72,7 +72,6 @@ class Command:
         self.needs_disk = bool(concern.get("j", self.copies == "majority") or concern.get("fsync"))
         self.takes_follower = document.get("$readPreference", {}).get("mode", "primary") != "primary"
         self.is_find_one = False  # find with a filter and no other option
-        self.has_begun = False  # it may have changed something
         self._options = {name: value for name, value in document.items() if name not in _OF_SERVERS}
 
     @property
@@ -88,14 +87,6 @@ class Command:
 
     def peek(self, name: str) -> Any:
         return self._options.get(name)
-
-    @property
-    def is_one_write(self) -> bool:
-        """Whether it is a write outside of a transaction, and has no further document or filter than its subject."""
-        if (keys := _SUBJECTS.get(self.name)) is None or self.is_in_transaction:
-            return False
-        statements = self._options.get(str(keys[0]))
-        return not isinstance(statements, list) or len(statements) == 1
 
     def subject(self) -> Subject | None:
         """None if the command is no write of one collection, or is malformed."""

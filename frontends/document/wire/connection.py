@@ -2,7 +2,6 @@
 
 hello, saslStart    greeting and login, at every node of a cluster
 a command           runs on the leader, in the session of this connection or of a transaction
-one write           goes to the leader of its documents, if they are sharded
 an error            is an answer with MongoDB's code; it ends the transaction
 """
 
@@ -62,8 +61,6 @@ _CONTROL = {
 
 class DocumentConnection:
     """One connection that speaks MongoDB's protocol. `login` returns the core session for a key, or for None."""
-
-    is_counted = True  # in serverStatus; False: the node of its client counts it
 
     def __init__(self, login: Callable[[str | None], Session], node: Node) -> None:
         self.is_open = True
@@ -131,7 +128,6 @@ class DocumentConnection:
         if self._context is not None:
             _shared(self._context).connections.discard(self)
         self.is_open, self._context = False, None
-        self._node.close()
 
     # ---------------------------------------------------------------- answers
 
@@ -145,41 +141,18 @@ class DocumentConnection:
         try:
             command = Command(document := request.document())
             is_statement = command.name not in _CONTROL
-            if (reply := self._at_documents(request, command)) is None:
-                reply = self._node.admit(
-                    "other" if is_statement and command.name not in _COMMANDS else command.name,
-                    partial(self.answer_here, request, command, document),
-                    self._running,
-                    is_statement=is_statement,
-                )
+            reply = self._node.admit(
+                "other" if is_statement and command.name not in _COMMANDS else command.name,
+                lambda: answer(request, self._run(request, command, document)),
+                self._running,
+                is_statement=is_statement,
+            )
         except (CorruptionError, MemoryError):
             raise
         except Exception as error:  # noqa: BLE001 - the client gets it
             reply = answer(request, failure(error, command))
         self._running = self._awaited = Cancellation()  # a cursor keeps the command's, and outlives the connection
         return reply if request.is_answered else b""
-
-    def _at_documents(self, request: Request, command: Command) -> bytes | None:
-        """Returns the answer of the node that leads the documents of a write, or None if the command is to run here.
-        Raises CommitUnknown."""
-        context = self._context
-        if context is None or not (node := self._node.node_for(command)) or profile.is_on(context, command.database):
-            return None
-        shared = _shared(context)
-        pass_on = partial(self._node.pass_on, node, context.session, request, command, self._running)
-        if command.number is None or command.session is None:
-            reply = pass_on()
-        else:
-            session = shared.sessions.get(context.session.identity.user, command.session)
-            shared.watch()
-            with session.turn(self, self._running):
-                reply = pass_on() if session.take_number(command.number) else None
-        if reply is not None:
-            shared.count(*_operations_of(command))
-        return reply
-
-    def answer_here(self, request: Request, command: Command, document: Document) -> bytes:
-        return answer(request, self._run(request, command, document))
 
     def _run(self, request: Request, command: Command, document: Document) -> Document:
         match command.name:
@@ -194,8 +167,7 @@ class DocumentConnection:
         context = self._context or self._enter(None)
         engine, began_s = context.session.engine, time.monotonic()
         server.check_write_concern(command.copies, None if command.copies == 1 else self._node.topology())
-        if self.is_counted:
-            _shared(context).count(*_operations_of(command))
+        _shared(context).count(*_operations_of(command))
         try:
             with limited_sizes():
                 reply = self._run_command(context, command)
@@ -256,7 +228,6 @@ class DocumentConnection:
         session = context.session
         session.name, session.within = command.database, self._running
         session.settings.statement_timeout_s = None if command.max_time_ms is None else command.max_time_ms / 1000
-        command.has_begun = True
         if command.name == "getMore":  # it may only be waiting for changes
             return run(context, command)
         text = f"{command.value}.{command.name}" if isinstance(command.value, str) else command.name
@@ -284,8 +255,7 @@ class DocumentConnection:
         session = self._login(key)
         self._context = Context(session.another())
         self._finds = CachedFinds()  # they have the session of the earlier login
-        if self.is_counted:
-            _shared(self._context).add_connection(self)
+        _shared(self._context).add_connection(self)
         self._node.on_removal(_shared(self._context).end_user)
         return self._context
 

@@ -7,8 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document
-    from phantomdb.frontends.document.wire.command import Command, Subject
-    from phantomdb.frontends.document.wire.messages import Request
+    from phantomdb.frontends.document.wire.command import Subject
     from phantomdb.plugin import Cancellation, Session
 
 
@@ -36,15 +35,6 @@ class Node(Protocol):
     def require(self, *, reads_anywhere: bool, in_transaction: bool = False) -> None:
         """Returns once this node has all acknowledged commits. Raises NotLeader if another node must answer. A leader
         that hands over lets only the commands of open transactions go on."""
-
-    def node_for(self, command: Command) -> int:
-        """The other node that leads the sharded documents of a write; 0: the command is to run here."""
-
-    def pass_on(
-        self, node: int, session: Session, request: Request, command: Command, running: Cancellation
-    ) -> bytes | None:
-        """The answer of that node, which admits and logs the command. None: it is to run here after all. Raises
-        CommitUnknown if a write that is not retryable has got no answer."""
 
     def newest_receipt(self, session: Session, name: bytes) -> int:
         """The number of the session's last committed write or transaction; -1: there is none. Receipts that lie
@@ -74,5 +64,3 @@ class Node(Protocol):
 
     def on_removal(self, end: Callable[[str], None]) -> None:
         """Has `end` called with the user's name when the connection's key is removed, even after it has closed."""
-
-    def close(self) -> None: ...

@@ -44,11 +44,6 @@ def profiles_of(context: Context) -> Profiles:
     return context.session.engine.shared(Profiles)
 
 
-def is_on(context: Context, database: str) -> bool:
-    profile = profiles_of(context).get(database)
-    return profile is not None and profile.level > 0
-
-
 def set_level(context: Context, command: Command) -> Document:
     """Sets the level and returns the one before. -1: leaves it unchanged."""
     level, slow_ms = command.value, command.take("slowms")

@@ -78,16 +78,10 @@ class ClientSession:
                 f"Cannot start transaction {number} on this session because a newer transaction "
                 f"with txnNumber {newest} has already started on it"
             )
-        self.take_number(number)
-        return self._is_committed or number == committed
-
-    def take_number(self, number: int) -> bool:
-        """Makes `number` the newest, unless a higher one is. Returns whether a write may have it, as far as memory
-        tells."""
         if number > self._number:
             self.abort()
             self._number, self._is_committed = number, False
-        return number == self._number and self.transaction is None
+        return self._is_committed or number == committed
 
     def write(
         self, node: Node, context: Context, number: int, work: Callable[[], Document], subject: Subject | None

@@ -53,8 +53,8 @@ class GatewayEnd(Answering):
         """Has the client's bytes go straight to this link, unless earlier ones wait, and its DATA to the client."""
 
 class RemoteEnd(Answering):
-    """The base of LinkedPeer. It calls `_take_over()` before the first answer after a move, and `_put(answer)` with
-    each answer."""
+    """The base of RemoteSessionPeer. It calls `_take_over()` before the first answer after a move, and `_put(answer)`
+    with each answer."""
 
     _framing: Framing
     _passes_data: bool  # to take()

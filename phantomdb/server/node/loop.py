@@ -36,7 +36,7 @@ from phantomdb.server.node import gate
 from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.mongo.peer import WirePeer
 from phantomdb.server.node.peer import Peer
-from phantomdb.server.node.remote_sessions.frames import MAGIC, MONGO_MAGIC
+from phantomdb.server.node.remote_sessions.frames import MAGIC
 from phantomdb.server.node.server_state import Noticing, ServerState
 
 if TYPE_CHECKING:
@@ -313,12 +313,10 @@ class NodeServer(ServerState, Rounds):
         hosted = newcomer.hosted
         if hosted is None and not is_greeting(data):
             hosted = next((one for one in map(frontend, HOSTED) if one.recognizes(data)), None)
-        if hosted is None and self._links is not None and data.startswith((MAGIC, MONGO_MAGIC)):
-            from phantomdb.server.node.mongo.remote_session import RemoteWirePeer
+        if hosted is None and self._links is not None and data.startswith(MAGIC):
             from phantomdb.server.node.remote_sessions.remote_session import RemoteSessionPeer
 
-            kind = RemoteSessionPeer if data.startswith(MAGIC) else RemoteWirePeer
-            remote = self._peers[number] = kind(self._links, newcomer.connection, newcomer.origin)
+            remote = self._peers[number] = RemoteSessionPeer(self._links, newcomer.connection, newcomer.origin)
             remote.take_frames(data[len(MAGIC) :])
         elif hosted is not None and len(data) < FIRST_BYTES:
             self._peers[number] = newcomer._replace(first=data)
@@ -365,7 +363,7 @@ class NodeServer(ServerState, Rounds):
 
             connection.send(refused(data, _FAR))
             raise PhantomError(_FAR)
-        return WirePeer(self, connection, origin, links=self._links)
+        return WirePeer(self, connection, origin)
 
     def _drop(self, peer: Peer | WirePeer | Link | _Newcomer) -> None:
         number = peer.connection.fileno()

@@ -21,7 +21,7 @@ from phantomdb.query.frontends.interfaces import HostedFrontend
 from phantomdb.query.plugins import frontend
 from phantomdb.query.support.bounded import Bounded
 from phantomdb.server.node.loop import HOSTED, REST_S, STRANGERS_MAX
-from phantomdb.server.node.remote_sessions.frames import MAGIC, MONGO_MAGIC
+from phantomdb.server.node.remote_sessions.frames import MAGIC
 from phantomdb.server.node.server_state import STRANGER_S
 from phantomdb.server.workers.settings import NODE
 
@@ -127,9 +127,8 @@ class Dispatcher:
         with connection, suppress(OSError):
             if not (first := connection.recv(PEEKED_BYTES, socket.MSG_PEEK)):
                 return
-            is_link = first.startswith((MAGIC, MONGO_MAGIC))
             if (
-                is_link
+                first.startswith(MAGIC)
                 or is_greeting(first)
                 or LOAD_BALANCED in first
                 or any(hosted.recognizes(first) for hosted in self._hosted)

@@ -17,7 +17,6 @@ from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.requests import Requests
 from phantomdb.server.document_slots import hash_slot_in
 from phantomdb.server.node import receipts
-from phantomdb.server.node.mongo.gateway import Gateway
 from phantomdb.server.relay import Relay
 from tests.support.cluster.lock_clients import lead_root
 from tests.support.cluster.servers import eventually, spread
@@ -70,7 +69,6 @@ def trips(events: Any, monkeypatch: pytest.MonkeyPatch) -> Trips:
     """Gives the steps for which a call waits, other than timestamp grants. Requests that are sent together are one
     step."""
     steps: list[str] = []
-    pass_command = Gateway.ask
     read, prepare, send, pass_on = Coordinator.read, Coordinator._prepare, Requests.ask, Relay._ask
 
     def reading(self: Coordinator, requests: Any) -> Any:
@@ -86,7 +84,6 @@ def trips(events: Any, monkeypatch: pytest.MonkeyPatch) -> Trips:
     monkeypatch.setattr(Coordinator, "_prepare", lambda *given: (steps.append("prepare"), prepare(*given))[1])
     monkeypatch.setattr(Requests, "ask", sending)
     monkeypatch.setattr(Relay, "_ask", lambda *given: (steps.append("pass on"), pass_on(*given))[1])
-    monkeypatch.setattr(Gateway, "ask", lambda *given: (steps.append("pass on"), pass_command(*given))[1])
 
     def of(call: Callable[[], object]) -> list[str]:
         """The fewest of some runs: the first makes plans and notes, and the nodes have work of their own."""
@@ -117,22 +114,7 @@ def test_a_read_of_mongodb_takes_one_trip(events: Any, trips: Trips) -> None:
 
 
 @pytest.mark.parametrize("is_retryable", [False, True])
-def test_a_write_of_mongodb_is_passed_on(cluster: Cluster, trips: Trips, is_retryable: bool) -> None:
-    new, old = itertools.tee(ids_in_another_group(cluster))
-    with client_of(cluster, retryWrites=is_retryable) as client:
-        events = client.main.event
-        assert trips(lambda: events.update_one(TENANT | {"_id": 13}, ADD)) == ["pass on"]
-        assert trips(lambda: events.update_many(TENANT, ADD)) == ["pass on"]
-        assert trips(lambda: events.find_one_and_update(TENANT, ADD)) == ["pass on"]
-        assert trips(lambda: events.insert_one(TENANT | {"_id": next(new)})) == ["pass on", "prepare"]
-        assert trips(lambda: events.delete_one(TENANT | {"_id": next(old)})) == ["pass on", "prepare"]
-
-
-@pytest.mark.parametrize("is_retryable", [False, True])
-def test_a_write_that_stays_reads_once_and_spares_the_root(
-    cluster: Cluster, trips: Trips, is_retryable: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(Gateway, "node_for", lambda *_: 0)
+def test_a_write_of_mongodb_reads_once_and_spares_the_root(cluster: Cluster, trips: Trips, is_retryable: bool) -> None:
     new = ids_in_another_group(cluster)
     with client_of(cluster, retryWrites=is_retryable) as client:
         events = client.main.event
@@ -149,7 +131,7 @@ def test_a_receipt_lies_with_its_document_under_any_shard_key(
     other = events.database.other
     events.database.client.admin.command("shardCollection", "main.other", key={key: "hashed"})
     other.insert_one(document)
-    assert trips(lambda: other.update_one({key: {"$eq": "a"}}, ADD)) == ["pass on"]
+    assert trips(lambda: other.update_one({key: {"$eq": "a"}}, ADD)) == ["read", "commit"]
     other.drop()
 
 

@@ -3,7 +3,6 @@ receipts."""
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from functools import partial
 from hashlib import blake2b
@@ -11,7 +10,6 @@ from typing import TYPE_CHECKING
 
 import bson
 
-from phantomdb.core.errors import CommitUnknown
 from phantomdb.frontends.document.storage.names import schemas
 from phantomdb.frontends.document.storage.sizes import OPTIONS
 from phantomdb.frontends.document.wire.failures import TransactionTooOld
@@ -22,28 +20,24 @@ from phantomdb.protocol.values import packed
 from phantomdb.server.admission.authentication import LOCAL
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.document_slots import hash_slot_in, shard_fields
-from phantomdb.server.node.mongo.gateway import Gateway
 from phantomdb.server.node.receipt_store import SESSION_BYTES, ReceiptStore
 from phantomdb.server.node.receipts import Receipts, ShardKey, Superseded
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document
-    from phantomdb.frontends.document.wire.command import Command, Subject
-    from phantomdb.frontends.document.wire.messages import Request
+    from phantomdb.frontends.document.wire.command import Subject
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.server.admission.client import Client
     from phantomdb.server.cluster.view import MemberView
-    from phantomdb.server.node.remote_sessions.links import Links
     from phantomdb.server.node.server_state import ServerState
 
 
 class WireNode:
-    """Belongs to one connection. Without `links` it passes no write on to a group's leader."""
+    """Belongs to one connection."""
 
-    def __init__(self, server: ServerState, client: Client, links: Links | None = None) -> None:
+    def __init__(self, server: ServerState, client: Client) -> None:
         self._server, self._client = server, client
-        self._gateway = None if links is None else Gateway(links, client)
 
     @property
     def _member(self) -> MemberView | None:
@@ -70,36 +64,11 @@ class WireNode:
         if self._server.host is not None:
             self._server.host.require(reads_anywhere=reads_anywhere, in_transaction=in_transaction)
 
-    def node_for(self, command: Command) -> int:
-        return 0 if self._gateway is None else self._gateway.node_for(command)
-
-    def pass_on(
-        self, node: int, session: Session, request: Request, command: Command, running: Cancellation
-    ) -> bytes | None:
-        assert self._gateway is not None
-        began_s = time.perf_counter()
-        delivery, answer = self._gateway.ask(node, session, request.message(), running)
-        try:  # a write with a number has a receipt
-            return None if delivery.must_run_again(is_idempotent=command.number is not None) else answer
-        except CommitUnknown:
-            self._client.note(command.name, CommitUnknown.code, time.perf_counter() - began_s)
-            raise
-
-    def close(self) -> None:
-        if self._gateway is not None:
-            self._gateway.close()
-
     # ---------------------------------------------------------------- admission
 
     def log_in(self, key: str | None) -> Session:
         """Raises Unauthorized or Overloaded."""
         self._client.log_in(key)
-        if self._gateway is not None:  # its links stand for the earlier caller
-            self._gateway.close()
-        return self.new_session()
-
-    def new_session(self) -> Session:
-        """Returns a session of the client's caller."""
         return self._client.open_session(self._server.database)
 
     def admit(self, name: str, work: Callable[[], bytes], running: Cancellation, *, is_statement: bool) -> bytes:

@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from phantomdb.query.frontends.interfaces import HostedFrontend, WireFrontend
     from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.server.admission.client import Origin
-    from phantomdb.server.node.remote_sessions.links import Links
     from phantomdb.server.node.server_state import ServerState
 
 LOOK_S = 0.1  # between two looks whether a request that waits for its client to read has been cancelled
@@ -66,12 +65,9 @@ class WirePeer(Answering):
         connection: socket.socket,
         origin: Origin,
         plugin: WireFrontend | HostedFrontend | None = None,
-        *,
-        links: Links | None = None,
     ) -> None:
         super().__init__(server, connection, WouldBlock)
         admission, self._plugin = server.admission, plugin
-        self._links_for_writes = links  # of MongoDB's protocol, in a cluster
         self._is_hosted = hasattr(plugin, "converse")
         limits = admission.programs if plugin is None or self._is_hosted else admission.plugins
         self.client = Client(admission, limits, "mongodb" if plugin is None else plugin.name, origin, self.hang_up)
@@ -187,7 +183,7 @@ class WirePeer(Answering):
         from phantomdb.frontends.document.wire.connection import DocumentConnection
         from phantomdb.server.node.mongo.node import WireNode
 
-        node = WireNode(self._server, self.client, self._links_for_writes)
+        node = WireNode(self._server, self.client)
         conversation = DocumentConnection(node.log_in, node)
         self._end_input = conversation.end_input
         return conversation

@@ -8,5 +8,4 @@ then only passes bytes on, until that node hands the session back with the answe
 
     frames.py    what two nodes send each other         links.py            which node, and the connections to it
     gateway.py   the client's connection                remote_session.py   the other end of a link
-    accepting.py how that end begins, also for MongoDB's writes (mongo/gateway.py)
 """

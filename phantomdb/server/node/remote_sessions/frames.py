@@ -11,7 +11,6 @@
                                                <--  BACK   how many bytes it has handled, an image, the last answer
                                                <--  END    the last words of the session
 
-With MongoDB's protocol no session moves. After the hellos, DATA is a command, and DATA or DECLINED its whole answer.
 A frame is ZeroMQ's (protocol/frames.py), and its first byte is its kind.
 """
 
@@ -24,8 +23,7 @@ from msgspec import Struct
 from phantomdb.core.errors import CorruptionError
 from phantomdb.server import _ext as relaying
 
-# For clients of PostgreSQL's and of MongoDB's protocol. No message of either begins like this.
-MAGIC, MONGO_MAGIC = b"\xfe\xff\xff\xffshd1", b"\xfe\xff\xff\xffmdb1"
+MAGIC = b"\xfe\xff\xff\xffshd1"  # no message of a client begins like this
 HELLO, MOVE, CANCEL, TERMINATE, DECLINED, BACK, END = (bytes((kind,)) for kind in b"hmctnbe")
 DATA, PROGRESS = relaying.DATA, relaying.PROGRESS
 FRAME_BYTES_MAX = 1 << 32  # once the other end is known to be a node

@@ -16,12 +16,13 @@ from phantomdb.protocol import curve
 from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.sockets import ask_whether_alive
 from phantomdb.server._ext import RECEIVED_BYTES, Framing, LinkEnd
-from phantomdb.server.node.remote_sessions.frames import FRAME_BYTES_MAX, HELLO, MAGIC, MONGO_MAGIC, Hello
+from phantomdb.server.node.remote_sessions.frames import FRAME_BYTES_MAX, HELLO, MAGIC, Hello
 
 if TYPE_CHECKING:
     from phantomdb.query.sessions.session import Session
     from phantomdb.server.admission.client import Client
     from phantomdb.server.cluster.view import MemberView
+    from phantomdb.server.node.remote_sessions.gateway import RoutedPeer
     from phantomdb.server.node.server_state import ServerState
 
 CONNECT_S = 2.0  # for each step of opening a link
@@ -42,18 +43,12 @@ class End(Protocol):
     def close_if_unused(self, since_s: float) -> None: ...
 
 
-class Gateway(Protocol):
-    """The connection of a link's client: gateway.py, or mongo/gateway.py."""
-
-    def take_frame(self, link: Link, body: bytes) -> None: ...
-    def pass_on(self) -> None: ...
-    def lose(self, link: Link) -> None: ...
-
-
 class Link(LinkEnd):
     """The connection of one session to its remote session. Methods are for the loop's thread."""
 
-    def __init__(self, links: Links, connection: socket.socket, framing: Framing, node: int, gateway: Gateway) -> None:
+    def __init__(
+        self, links: Links, connection: socket.socket, framing: Framing, node: int, gateway: RoutedPeer
+    ) -> None:
         super().__init__(links.server, connection, framing)
         self._links, self.node, self._gateway = links, node, gateway
         self.used_s = time.monotonic()  # inf while the session is there
@@ -122,7 +117,7 @@ class Links:
     def avoid(self, node: int, seconds: float = DECLINED_S) -> None:
         self._avoided_until[node] = time.monotonic() + seconds
 
-    def open(self, node: int, client: Client, session: Session, gateway: Gateway) -> Link | None:
+    def open(self, node: int, client: Client, session: Session, gateway: RoutedPeer) -> Link | None:
         """Returns a link to a new remote session; None if the node gives none. It waits, so it is not for the loop."""
         connection, framing = None, Framing()
         try:
@@ -167,7 +162,7 @@ class Links:
                 framing.received.feed(received)
             return body
 
-        first = MONGO_MAGIC if hello.protocol == "mongodb" else MAGIC
+        first = MAGIC
         if self.is_encrypted:  # all nodes have the same key
             if self.server.secret is None:
                 raise CorruptionError("this server has no key for encrypted connections")

@@ -5,14 +5,20 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+import msgspec
+
 from phantomdb.core.errors import CorruptionError
+from phantomdb.protocol import curve
+from phantomdb.protocol.errors import Unauthorized
 from phantomdb.query.errors import SessionTerminated
 from phantomdb.query.frontends.moving import Counterpart, MovingConversation
 from phantomdb.query.plugins import frontend
+from phantomdb.query.roles import role_named
+from phantomdb.server._ext import Framing, RemoteEnd, Sender
+from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.mongo.peer import Conversation
 from phantomdb.server.node.remote_sessions import frames
-from phantomdb.server.node.remote_sessions.accepting import LinkedPeer
 from phantomdb.server.node.remote_sessions.frames import DATA
 
 if TYPE_CHECKING:
@@ -24,19 +30,52 @@ if TYPE_CHECKING:
 PROTOCOL = "postgres"  # the only one whose sessions move
 
 
-class RemoteSessionPeer(LinkedPeer, HostedPeer):
-    """Methods are for the loop's thread unless they say otherwise."""
+class RemoteSessionPeer(RemoteEnd, HostedPeer):
+    """Methods are for the loop's thread unless they say otherwise. Raises Unauthorized if the link would not be
+    encrypted though it has to be."""
 
     _moving: MovingConversation  # these two are set with the conversation
     _counterpart: Counterpart
 
     def __init__(self, links: Links, connection: socket.socket, origin: Origin) -> None:
-        super().__init__(links, connection, origin, frontend(PROTOCOL))
+        super().__init__(links.server, connection, origin, frontend(PROTOCOL))
+        self._links, self._framing, self.node = links, Framing(), 0
+        self._handshake: curve.Server | None = None
+        if links.is_encrypted and links.server.secret is not None:
+            self._handshake = curve.Server(links.server.secret)
+        elif origin.is_remote:
+            raise Unauthorized
+        self._hello: frames.Hello | None = None
         self._is_vacant = True  # the session is elsewhere
         self._has_told_progress = False  # with the last answer
         self._kind = DATA  # of the frame for the next answer
 
     # ---------------------------------------------------------------- frames from the gateway
+
+    def _take_body(self, body: bytes) -> None:
+        """Raises CorruptionError and Unauthorized."""
+        if self._handshake is not None and self._framing.channel is None:
+            with self._mutex:
+                Sender._put(self, self._handshake.answer(body))
+            self._framing.channel = self._handshake.channel
+        elif not self._is_admitted:
+            self._greet(body)
+        elif not self._is_ending:
+            self._take_frame(body)
+
+    def _greet(self, body: bytes) -> None:
+        if self._hello is not None or body[:1] != frames.HELLO:
+            raise CorruptionError("a link between nodes begins with one hello")
+        try:
+            hello = msgspec.msgpack.decode(body[1:], type=frames.Hello)
+        except msgspec.DecodeError as error:
+            raise CorruptionError(f"the hello of a link cannot be read: {error}") from None
+        if not self._links.member.identity.accepts(hello.password) or hello.protocol != self.client.protocol:
+            raise Unauthorized
+        self._hello, self.node = hello, hello.node
+        self._framing.received.limit = frames.FRAME_BYTES_MAX
+        self._links.watch(self)
+        self.wake()
 
     def _take_frame(self, body: bytes) -> None:
         kind = body[:1]
@@ -64,14 +103,22 @@ class RemoteSessionPeer(LinkedPeer, HostedPeer):
 
     def _begin(self) -> Conversation:
         """In a thread of the pool. Raises Unauthorized if this node does not know the client's key."""
-        hello = self._stand_in()
+        hello, keys = self._hello, self._server.admission.keys
+        assert hello is not None
+        key = next((key for key in keys.all() if key.id == hello.key_id), None)
+        caller = Caller(hello.name, role_named(hello.role), key, has_password=hello.has_password)
+        if (key is None) != (not hello.key_id) or not keys.knows(caller):
+            raise Unauthorized
+        self.client.stand_in(caller, hello.address)
         conversation = self._conversation = super()._begin()
         self._host.is_remote_session = True
         session = self._host.begin_session(self.client.open_session(self._server.database, hello.database))
         session.backend.become_remote_session(hello.pid, hello.started_s)
         self._moving.begin_as_remote_session(session)
         self._counterpart, self._passes_data = self._moving.counterpart(), True
-        self._answer_hello()
+        self._note_login(b"")
+        with self._mutex:
+            self._put_frame(frames.HELLO)
         return conversation
 
     def _take_over(self) -> None:
@@ -93,6 +140,10 @@ class RemoteSessionPeer(LinkedPeer, HostedPeer):
         return data
 
     # ---------------------------------------------------------------- frames to the gateway
+
+    def _put_frame(self, body: bytes) -> None:
+        """For any thread that holds the mutex."""
+        Sender._put(self, self._framing.framed(body))
 
     def send_bytes(self, data: bytes) -> None:
         """Sends a part of an answer, while its request still runs."""
@@ -135,3 +186,10 @@ class RemoteSessionPeer(LinkedPeer, HostedPeer):
         if self._is_admitted and not self._is_busy and (self._is_vacant or not self._has_told_progress):
             self._kind = frames.DECLINED if self._is_vacant else frames.END
             super().announce_stop()
+
+    def close_if_unused(self, since_s: float) -> None:
+        """The gateway sees to that."""
+
+    def leave(self) -> None:
+        self._links.forget(self)
+        super().leave()

@@ -1,4 +1,4 @@
-"""A write of MongoDB's protocol that names one tenant runs at the leader of that tenant's documents."""
+"""A write of MongoDB's protocol that names one tenant, whose documents another node leads."""
 
 from __future__ import annotations
 
@@ -13,24 +13,16 @@ from pathlib import Path
 from typing import Any
 
 import bson
-import msgspec
 import psycopg
 import pymongo
 import pytest
-from pymongo.errors import DuplicateKeyError, ExecutionTimeout, NotPrimaryError, OperationFailure, PyMongoError
+from pymongo.errors import DuplicateKeyError, ExecutionTimeout, OperationFailure, PyMongoError
 
 import phantomdb
-from phantomdb.core.errors import NotLeader
-from phantomdb.protocol.frames import message
 from phantomdb.protocol.servers import host_of
 from phantomdb.query.roles import Role
 from phantomdb.query.values import Kind
 from phantomdb.server import keys
-from phantomdb.server.cluster.member import Member
-from phantomdb.server.node import loop
-from phantomdb.server.node.mongo.remote_connection import RemoteConnection
-from phantomdb.server.node.mongo.remote_session import RemoteWirePeer
-from phantomdb.server.node.remote_sessions import frames, links
 from tests.support.cluster.lock_clients import lead_root
 from tests.support.cluster.servers import Nearby, eventually, spread
 from tests.support.cluster.sharded_nodes import Cluster, split
@@ -54,19 +46,6 @@ def tenant(nodes: list[Nearby]) -> dict[str, int]:
     return {"tenant": next(tenants_at(nodes[1], Kind.ANY))}
 
 
-@pytest.fixture
-def answers(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[bytes]]:
-    """The kinds of the frames that remote sessions have sent. No node is avoided beyond its test."""
-    kinds: list[bytes] = []
-    avoided: list[links.Links] = []
-    put, avoid = RemoteWirePeer._put, links.Links.avoid
-    monkeypatch.setattr(RemoteWirePeer, "_put", lambda self, data: (kinds.append(data[:1]), put(self, data))[1])
-    monkeypatch.setattr(links.Links, "avoid", lambda self, *rest: (avoided.append(self), avoid(self, *rest))[1])
-    yield kinds
-    for one in avoided:
-        one._avoided_until.clear()
-
-
 def client_of(node: Nearby, key: str | None = None, **options: Any) -> Client:
     login = {} if key is None else {"username": "any", "password": key, "authMechanism": "PLAIN"}
     client: Client = pymongo.MongoClient(f"mongodb://{node.address}", directConnection=True, **login, **options)
@@ -75,7 +54,7 @@ def client_of(node: Nearby, key: str | None = None, **options: Any) -> Client:
 
 
 @pytest.fixture
-def client(nodes: list[Nearby], tenant: dict[str, int], answers: list[bytes]) -> Iterator[Client]:
+def client(nodes: list[Nearby], tenant: dict[str, int]) -> Iterator[Client]:
     """A client of the first node, which repeats no write."""
     with client_of(nodes[0], retryWrites=False) as client:
         client.main.event.drop()
@@ -84,16 +63,15 @@ def client(nodes: list[Nearby], tenant: dict[str, int], answers: list[bytes]) ->
         yield client
 
 
-def test_the_asked_node_reads_what_it_has_passed_on(client: Client, tenant: Any, answers: list[bytes]) -> None:
+def test_the_asked_node_reads_what_it_has_written(client: Client, tenant: Any) -> None:
     events = client.main.event
     concerns = [{"w": 1}, {"w": 0}, {"w": "majority", "j": True}] * 10
     for number, concern in enumerate(concerns, 1):
         events.with_options(write_concern=pymongo.WriteConcern(**concern)).update_one(tenant | {"_id": 1}, ADD)
         assert events.find_one({"_id": 1})["n"] == events.find_one(tenant | {"_id": 1})["n"] == number
-    assert answers == [frames.DATA] * len(concerns)
 
 
-def test_a_change_stream_begins_at_the_time_of_a_passed_write(client: Client, tenant: Any) -> None:
+def test_a_change_stream_begins_at_the_time_of_a_write(client: Client, tenant: Any) -> None:
     with client.start_session() as session:
         client.main.event.update_one(tenant | {"_id": 1}, ADD, session=session)
         client.main.event.update_one(tenant | {"_id": 2}, ADD)
@@ -101,41 +79,17 @@ def test_a_change_stream_begins_at_the_time_of_a_passed_write(client: Client, te
             assert any(change["documentKey"]["_id"] == 2 for change in changes)
 
 
-def test_errors_come_from_there(client: Client, tenant: Any, answers: list[bytes]) -> None:
+def test_errors_come_from_there(client: Client, tenant: Any) -> None:
     events = client.main.event
     with pytest.raises(DuplicateKeyError):
         events.insert_one(tenant | {"_id": 1})
     with pytest.raises(OperationFailure) as refused:
         events.with_options(write_concern=pymongo.WriteConcern(w=7)).delete_one(tenant)
     assert refused.value.code == 100
-    assert answers == [frames.DATA] * 2 and events.count_documents({}) == 2
+    assert events.count_documents({}) == 2
 
 
-def test_other_commands_stay(client: Client, tenant: Any, answers: list[bytes]) -> None:
-    events = client.main.event
-    events.insert_many([dict(tenant), dict(tenant)])
-    events.update_one({"_id": 1}, ADD)
-    events.delete_one({"tenant": bson.Regex("a")})
-    with client.start_session() as session, session.start_transaction():
-        events.update_one(tenant, ADD, session=session)
-    client.main.command("profile", 2)
-    events.update_one(tenant, ADD)
-    client.main.command("profile", 0)
-    assert not answers and client.main.system.profile.count_documents({"op": "update"}) == 1
-
-
-def test_only_the_asked_node_counts_it(nodes: list[Nearby], client: Client, tenant: Any) -> None:
-    def counts() -> list[int]:
-        statuses = [one.admin.command("serverStatus") for one in (client, other)]
-        return [status["opcounters"]["delete"] for status in statuses] + [statuses[1]["connections"]["totalCreated"]]
-
-    with client_of(nodes[1]) as other:
-        here, there, connections = counts()
-        client.main.event.delete_one(tenant)
-        assert counts() == [here + 1, there, connections]
-
-
-def test_a_write_ends_the_open_transaction_of_its_session(client: Client, tenant: Any, answers: list[bytes]) -> None:
+def test_a_write_ends_the_open_transaction_of_its_session(client: Client, tenant: Any) -> None:
     def send(number: int, **more: Any) -> Any:
         updates = [{"q": tenant | {"_id": 1}, "u": ADD}]
         command = {"update": "event", "updates": updates, "txnNumber": bson.Int64(number), **more}
@@ -145,13 +99,11 @@ def test_a_write_ends_the_open_transaction_of_its_session(client: Client, tenant
         assert send(1, autocommit=False, startTransaction=True)["n"] == 1
         assert [send(2)["n"], send(2)["n"]] == [1, 1]
         assert send(1, autocommit=False)["code"] == send(1)["code"] == 225
-    assert answers == [frames.DATA] * 2 and client.main.event.find_one({"_id": 1})["n"] == 1
+    assert client.main.event.find_one({"_id": 1})["n"] == 1
 
 
 @pytest.mark.parametrize("how", ["maxTimeMS", "killSessions", "leaving"])
-def test_a_write_that_waits_there_can_be_ended(
-    nodes: list[Nearby], client: Client, tenant: Any, answers: list[bytes], how: str
-) -> None:
+def test_a_write_that_waits_can_be_ended(nodes: list[Nearby], client: Client, tenant: Any, how: str) -> None:
     def waiting() -> list[Any]:
         return db.sql("SELECT node FROM pg_stat_activity WHERE query = 'event.update' AND state = 'active'").fetchall()
 
@@ -170,7 +122,7 @@ def test_a_write_that_waits_there_can_be_ended(
         elif how == "killSessions":
             with client_of(nodes[0]) as other, other.start_session() as session:
                 call = threads.submit(other.main.command, command, txnNumber=bson.Int64(1), session=session)
-                assert eventually(waiting) == [(2,)]
+                assert eventually(waiting) == [(1,)]
                 client.admin.command("killSessions", [session.session_id])
                 assert call.exception().code == 11601
         else:
@@ -178,62 +130,12 @@ def test_a_write_that_waits_there_can_be_ended(
                 for one in ({"ping": 1}, command):
                     body = b"\0" * 5 + bson.encode(one | {"$db": "main"})
                     line.sendall(b"".join(n.to_bytes(4, "little") for n in (16 + len(body), 1, 0, 2013)) + body)
-                assert eventually(waiting) == [(2,)]
-        eventually(lambda: not waiting() and answers)
+                assert eventually(waiting) == [(1,)]
+        eventually(lambda: not waiting())
     assert client.main.event.count_documents({"n": 0}) == 2
 
 
-@pytest.mark.parametrize("why", ["is older", "is stopping", "has lost the root"])
-def test_it_runs_at_the_gateway_if_the_other_node_does_not_take_it(
-    nodes: list[Nearby], client: Client, tenant: Any, answers: list[bytes], monkeypatch: pytest.MonkeyPatch, why: str
-) -> None:
-    def refuse(*_: object, **_named: object) -> None:
-        raise NotLeader
-
-    if why == "is older":
-        monkeypatch.setattr(loop, "MONGO_MAGIC", b"nothing")
-    elif why == "is stopping":
-        monkeypatch.setattr(Member, "takes_sessions", property(lambda member: member is nodes[0].host.member))
-    else:
-        monkeypatch.setattr(RemoteConnection, "_require_leader", refuse)
-    assert client.main.event.find_one_and_update(tenant | {"_id": 1}, ADD, return_document=True)["n"] == 1
-    assert answers == [frames.DECLINED] * (why != "is older")
-
-
-@pytest.mark.parametrize("has_run", [False, True])
-def test_only_a_retryable_write_runs_again_when_its_answer_is_lost(
-    nodes: list[Nearby], client: Client, tenant: Any, monkeypatch: pytest.MonkeyPatch, has_run: bool
-) -> None:
-    monkeypatch.setattr(RemoteWirePeer, "_put" if has_run else "_take_frame", lambda self, _data: self.hang_up())
-    monkeypatch.setattr(links.Links, "avoid", lambda *_: None)
-    with client.start_session() as session:
-        for number in (1, 2, 3):  # the first has its receipt in the root
-            command = {"findAndModify": "event", "query": tenant | {"_id": 1}, "update": ADD, "new": True}
-            assert client.main.command(command, txnNumber=bson.Int64(number), session=session)["value"]["n"] == number
-    with pytest.raises(NotPrimaryError) as lost:
-        client.main.event.update_one(tenant | {"_id": 1}, ADD)
-    assert lost.value.details["code"] == 11602 and client.main.event.find_one({"_id": 1})["n"] == 3 + has_run
-
-
-def test_links_are_encrypted_if_the_cluster_has_keys(
-    client: Client, tenant: Any, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    seen, receive = bytearray(), links.Link.receive
-    monkeypatch.setattr(links.Link, "receive", lambda self, data: (seen.extend(data), receive(self, data))[1])
-    monkeypatch.setattr(links.Links, "is_encrypted", True)
-    change = {"$set": {"text": "in clear" * 500_000}}
-    assert client.main.event.find_one_and_update(tenant, change, return_document=True)["text"] == change["$set"]["text"]
-    assert seen and b"in clear" not in seen
-
-
-def test_a_link_needs_the_password_of_the_cluster(nodes: list[Nearby]) -> None:
-    hello = frames.Hello("wrong", 1, "mongodb", "main", "local", "admin", "", False, None, 1, 0.0)
-    with socket.create_connection(host_of(nodes[0].address), 60) as connection:
-        connection.sendall(frames.MONGO_MAGIC + message(frames.HELLO + msgspec.msgpack.encode(hello)))
-        assert connection.recv(100) == b""
-
-
-def test_a_write_has_the_role_of_its_key_and_meets_policies(tmp_path: Path, answers: list[bytes]) -> None:
+def test_a_write_has_the_role_of_its_key_and_meets_policies(tmp_path: Path) -> None:
     with sharded_nodes(tmp_path) as nodes:
         tenant = {"tenant": next(tenants_at(nodes[1], Kind.ANY))}
         with client_of(nodes[0]) as client, phantomdb.connect(f"phantomdb://{nodes[0].address}") as db:
@@ -251,17 +153,13 @@ def test_a_write_has_the_role_of_its_key_and_meets_policies(tmp_path: Path, answ
                 events.insert_one(tenant | {"owner": "bob"})
             with pytest.raises(OperationFailure, match="permission denied"):
                 events.delete_one(tenant)
-            assert answers == [frames.DATA] * 3
             keys.remove(tmp_path / "1", "ann")
             with pytest.raises(PyMongoError):
                 events.update_many(tenant, ADD)
-            assert answers == [frames.DATA] * 3
 
 
 @pytest.mark.long
-def test_retryable_writes_take_effect_once_while_groups_split_and_move_and_a_node_goes(
-    tmp_path: Path, answers: list[bytes]
-) -> None:
+def test_retryable_writes_take_effect_once_while_groups_split_and_move_and_a_node_goes(tmp_path: Path) -> None:
     def add(first: int) -> int:
         """Returns how many writes it has made. It repeats each until it has an answer."""
         with client_of(cluster.nodes[1]) as client, client.start_session() as session:
@@ -272,6 +170,7 @@ def test_retryable_writes_take_effect_once_while_groups_split_and_move_and_a_nod
                 send = partial(client.main.command, command, txnNumber=bson.Int64(number), session=session)
                 while not is_answered(send):
                     pass
+                answers.append(number)
         return number - 1
 
     def is_answered(send: Callable[[], object]) -> bool:
@@ -283,9 +182,10 @@ def test_retryable_writes_take_effect_once_while_groups_split_and_move_and_a_nod
         return True
 
     def go_on() -> None:
-        answers.clear()
-        eventually(lambda: answers.count(frames.DATA) > 60 or any(adder.done() for adder in adders))
+        before = len(answers)
+        eventually(lambda: len(answers) > before + 60 or any(adder.done() for adder in adders))
 
+    answers: list[int] = []
     with closing(Cluster(tmp_path, durability="none")) as cluster, ThreadPoolExecutor(4) as threads:
         spread(cluster.begin(3).any)
         lead_root(cluster, 1)
