@@ -6,6 +6,7 @@
 Each engine is a process, which does a slice of a workload and then waits for the others. A rate counts the time of the
 calling thread, and the ratio is the median over the turns, against the peer with the highest rate. The last column
 counts all threads, so flushes and compactions too. Time spent waiting is not counted: kv_writes.py measures that.
+A store at rest merges its tables after a minute, so in a slower run the lines without `_compacted` flatter PhantomDB.
 """
 
 from __future__ import annotations
@@ -118,15 +119,17 @@ PHASES = {"main": phase_main, "big": phase_big}
 
 def child(engine: Engine, arguments: argparse.Namespace) -> NoReturn:
     """Prints an empty line when it is ready for a turn, and takes the turn when it reads a line."""
-    last_name = ""
+    last_name, processors = "", os.sched_getaffinity(0)
     for name, operations, work in PHASES[arguments.phase](engine, arguments.path, arguments.scale):
         if name != last_name:
             last_name, process_s = name, time.process_time()
         print(flush=True)
         sys.stdin.readline()
+        os.sched_setaffinity(0, {min(processors)})  # of this thread: virtual processors can differ in speed by half
         began = time.thread_time()
         work()
         thread_s, before_s, process_s = time.thread_time() - began, process_s, time.process_time()
+        os.sched_setaffinity(0, processors)
         print(json.dumps([name, operations, thread_s, process_s - before_s]), flush=True)
     os._exit(0)
 
