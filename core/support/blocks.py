@@ -22,6 +22,7 @@ from phantomdb.core.errors import TransactionClosed
 from phantomdb.core.support.generators import has_yielded
 
 INNERMOST: ContextVar[Block | None] = ContextVar("phantomdb_block", default=None)
+INNERMOST.set(None)  # each call of `db.kv` reads it, and Python caches only a variable that is set
 # The marks of the threads whose calls of `db.kv` depend on their session outside of blocks, too: it has a transaction,
 # a role or READ ONLY. All other threads go straight to the engine.
 KEYS_IN_SESSION: set[object] = set()
