@@ -8,10 +8,12 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
+from unittest import mock
 
 import phantomdb
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.sharding.messages import Read
+from phantomdb.query.planning.foreign_changes import ForeignChanges
 from phantomdb.query.tables.sharding import shard_tables
 from tests.simulator.local_groups import LocalGroups
 
@@ -88,6 +90,7 @@ def _hashable(row: tuple[Any, ...]) -> tuple[Any, ...]:
 @contextmanager
 def twins_of(*definitions: str, **options: Any) -> Iterator[Twins]:
     with (
+        mock.patch.object(ForeignChanges, "follow"),  # its timer would have a sample counted among a test's bytes
         phantomdb.open("/a", file_system=MemoryFileSystem(), **options) as sharded,
         phantomdb.open("/b", file_system=MemoryFileSystem(), **options) as whole,
     ):
