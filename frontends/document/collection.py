@@ -19,6 +19,7 @@ from pymongo.errors import InvalidOperation
 from pymongo.operations import IndexModel, SearchIndexModel
 from pymongo.results import BulkWriteResult, DeleteResult, InsertManyResult, InsertOneResult, UpdateResult
 
+from phantomdb.core._ext.support import is_inline, require_thread
 from phantomdb.frontends.document.arguments import CollectionHandle
 from phantomdb.frontends.document.calls import bulk, parts
 from phantomdb.frontends.document.calls.distinct import one_of_each
@@ -104,6 +105,8 @@ def _statement(method: Callable[Concatenate[Collection, P], T]) -> Callable[Conc
     def run(self: Collection, /, *arguments: P.args, **named: P.kwargs) -> T:
         if arguments and type(first := arguments[0]) is dict and type(first.get(ID)) in (int, str, ObjectId):
             return method(self, *arguments, **named)  # one document: the fast path stays as fast
+        if is_inline():  # a server's loop gives up where it would take long
+            return method(self, *arguments, **named)
         core = self._runner.session(named.get("session"))  # type: ignore[arg-type]
         return core.backend.run(
             core, "documents", f"{self.name}.{method.__name__}", partial(method, self, *arguments, **named)
@@ -200,6 +203,7 @@ class Collection(CollectionHandle):
         cursor = self.find(wanted, *arguments, **named)
         if (arguments or named) and (few := cursor._few(1)) is not None:
             return few[0] if few else None
+        require_thread()
         with cursor.limit(-1):
             core = self._runner.session(named.get("session"))
             found: list[Document] = core.backend.run(core, "documents", f"{self.name}.find", list, cursor)

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Protocol, Self
 from pymongo.cursor import CursorType
 from pymongo.errors import InvalidOperation
 
+from phantomdb.core._ext.support import require_thread
 from phantomdb.frontends.document.collation import collated, document_of, each_collated, locale_of
 from phantomdb.frontends.document.errors import (
     BadValue,
@@ -220,10 +221,12 @@ class Cursor:
     def __iter__(self) -> Iterator[Document]:
         if self._documents is None:
             if self._type and not self._is_closed:
+                require_thread()
                 self._documents = self._tail()
             elif (few := () if self._is_closed else self._few()) is not None:
                 self._documents = (document for document in few)  # a generator, which close() can end
             else:
+                require_thread()
                 running = Cursor.__new__(type(self))  # `self` would refer to itself, and keep the snapshot
                 running.__dict__ = self.__dict__.copy()
                 self._documents = running._run()

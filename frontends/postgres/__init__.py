@@ -5,7 +5,7 @@
     login.py         the startup message, keys, cancellation
     backend.py       simple and extended queries        portals.py   prepared statements and portals
     copying.py       COPY's own messages                formats.py   values as text and in binary
-    fast_calls.py    statements that are answered without a thread (_ext/fast_queries.pyx)
+    _ext/fast_queries.pyx  the requests for statements that have run before, which may need no thread
     bookkeeping.py   ... and the Parse, Close and DEALLOCATE around them
     moving.py        in a cluster: a session that goes to the node of its rows
     output.py        what goes to the client            messages.py  the fields of messages

@@ -18,8 +18,8 @@ from typing import IO, TYPE_CHECKING, cast
 from phantomdb.core.errors import DatabaseClosed, FeedLost, NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.storage.term import LOST
 from phantomdb.frontends.postgres import copying
-from phantomdb.frontends.postgres._ext import STEPS_MAX, BackendFields, read_bind
-from phantomdb.frontends.postgres.fast_calls import FastCalls
+from phantomdb.frontends.postgres._ext import STEPS_MAX, BackendFields, FastQueries, Known, read_bind
+from phantomdb.frontends.postgres.bookkeeping import Bookkeeping
 from phantomdb.frontends.postgres.formats import BINARY_FORMAT, TEXT_FORMAT, RowFormat, oid_of_constant
 from phantomdb.frontends.postgres.idling import IdleTimer
 from phantomdb.frontends.postgres.messages import (
@@ -42,10 +42,12 @@ from phantomdb.frontends.postgres.portals import (
     Prepared,
     TextFormats,
     adopted,
+    encoded_as,
     parse_key,
     require_types,
 )
 from phantomdb.frontends.postgres.reports import Reports
+from phantomdb.frontends.sql.known_statements import KnownStatements
 from phantomdb.frontends.sql.statements import Statement, Statements
 from phantomdb.query.errors import (
     DuplicateCursor,
@@ -60,6 +62,7 @@ from phantomdb.query.errors import (
     UndefinedStatement,
 )
 from phantomdb.query.memory.portions import portion, unconverted
+from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS
 from phantomdb.query.sessions.moving import can_move
 from phantomdb.query.state.partial_commits import note_partial_commit
 
@@ -80,6 +83,17 @@ _BATCHED = {"SET", "RESET", "CLOSE", "LISTEN", "UNLISTEN", "INSERT", "UPDATE", "
 _COUNTED = {"SELECT", "UPDATE", "DELETE", "MERGE", "COPY", "FETCH", "MOVE"}
 
 
+def _results_in(out: bytearray, start: int) -> bytes:
+    """Returns RowDescription, DataRow, CommandComplete and EmptyQueryResponse among the messages from `start` on."""
+    results = bytearray()
+    while start < len(out):
+        end = start + 1 + INT32.unpack_from(out, start + 1)[0]
+        if out[start] in b"TDCI":
+            results += out[start:end]
+        start = end
+    return bytes(results)
+
+
 class Backend(BackendFields):
     """`chosen`: the settings that the client has asked for. Raises their errors."""
 
@@ -91,7 +105,13 @@ class Backend(BackendFields):
         self._portals: dict[str, Portal] = {}
         self._text_formats = TextFormats(self._sql)
         self.idle = IdleTimer(self._sql, host.wake)
-        self.fast = FastCalls(host, self._sql, self._portals, self.idle.restart, self._send_part, self._report_settings)
+        self._known = KnownStatements(self._sql, host, self.idle.restart)
+        commit_after = partial(host.commit_after, done=self.idle.restart)
+        self.fast = FastQueries(
+            self._sql, self._known, self._portals, Prepared, commit_after, self._send_part, self._report_settings,
+            AT_ONCE_ERRORS,
+        )  # fmt: skip
+        self.fast.bookkeeping = Bookkeeping(self._sql, self.fast, self._portals)
         self._text, self._script = "", deque[Statement]()  # of the Query that runs, and what is left of it
         self._level_after_commit = ""  # of the Query's last transaction, once it has committed an earlier one
         self._incoming: copying.Incoming | None = None
@@ -189,7 +209,7 @@ class Backend(BackendFields):
         self._output.data.clear()
         self._session.notices.clear()
         self._portals.clear()
-        self.fast.follow_scope()
+        self._known.follow_scope()
         self._is_idle = True
         self.idle.restart()
         self.rest()
@@ -210,14 +230,17 @@ class Backend(BackendFields):
         self.fast.unnamed = None
         self._portals.pop("", None)
         statements = self._sql.split(self._text)
+        start = len(self._output.data)
         if not statements:
             self._output.put(EMPTY_QUERY)
-            self.fast.learn_empty(self._text)
         self._script.extend(statements)
-        start = len(self._output.data)
         self._continue(is_whole=len(statements) == 1)
-        if len(statements) > 1:
-            self.fast.learn_reset(self._text, statements, self._output.data, start)
+        if (
+            len(statements) != 1
+            and self._sql.encoding == "utf-8"
+            and (shortcut := self._sql.reset_shortcut(statements))
+        ):
+            self._known.add(self._text, Known(shortcut, "", None, _results_in(self._output.data, start), False))
 
     def _continue(self, *, is_whole: bool = False) -> None:
         """Runs what is left of the Query, until a COPY needs its data."""
@@ -242,7 +265,7 @@ class Backend(BackendFields):
         if self._begin_copy(statement):
             return
         sql = self._sql
-        self.fast.follow_scope()
+        self._known.follow_scope()
         result = (
             sql.run_text(self._text, statement)
             if is_whole
@@ -255,8 +278,10 @@ class Backend(BackendFields):
         if has_rows := row_format.columns is not None:
             self._output.put(row_format.head)
         self._complete(statement, result, self._send_result(row_format, result) if has_rows else result.row_count)
-        if is_whole:
-            self.fast.learn_text(self._text, statement, row_format, result.tag)
+        if is_whole and sql.encoding == "utf-8":
+            self._known.learn(
+                self._text, (), result.tag, statement, partial(encoded_as, statement, row_format, result.tag)
+            )
 
     def _function_call(self, _body: bytes) -> None:
         raise FeatureNotSupported("calls of functions by their id, which large objects use; call it by SELECT")
@@ -441,9 +466,9 @@ class Backend(BackendFields):
         for name, portal in self._portals.items():
             if portal.awaits_cursor:
                 portal.awaits_cursor = False
-                self.fast.follow_scope()
+                self._known.follow_scope()
                 portal.cursor = self._sql.open_cursor(name, portal.description, portal.values)
-                self.fast.learn(portal, "SELECT")
+                portal.learn(self._sql, self._known, "SELECT")
 
     def _fetch(self, name: str, row_format: RowFormat, limit: int) -> None:
         if self._session.transaction_state.is_failed:
@@ -463,10 +488,10 @@ class Backend(BackendFields):
         if result is None:
             if self._begin_copy(statement):
                 return
-            self.fast.follow_scope()
+            self._known.follow_scope()
             result = portal.result = self._sql.run(portal.description, portal.values, is_last=self._is_last)
             self._reports.notices()
-            self.fast.learn(portal, result.tag)
+            portal.learn(self._sql, self._known, result.tag)
         elif self._session.transaction_state.is_failed:
             self._session.transaction_state.refuse()
         elif row_format.columns is None:

@@ -37,6 +37,8 @@ class Bookkeeping:
     def answer(self, letters: bytes, bodies: list[bytes]) -> bytes | None:
         """Returns the answer to the messages, but for ReadyForQuery. After None, or one of AT_ONCE_ERRORS, nothing has
         happened."""
+        if not self._sql.session.engine.shortcuts.are_on or self._sql.is_sharded:
+            return None
         if letters == b"Q":
             return self._deallocate(bodies[0])
         if not _REQUEST.fullmatch(letters):

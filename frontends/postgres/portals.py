@@ -12,11 +12,12 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
+from phantomdb.frontends.postgres._ext import Known
 from phantomdb.frontends.postgres.formats import (
     BINARY_FORMAT,
     TEXT_FORMAT,
@@ -26,12 +27,15 @@ from phantomdb.frontends.postgres.formats import (
     value_reader,
 )
 from phantomdb.frontends.postgres.messages import UINT16, UINT32, ProtocolViolation, ResultTypeChanged, message
+from phantomdb.frontends.sql._ext import Shape
+from phantomdb.frontends.sql.known_statements import SCOPES_MAX
 from phantomdb.frontends.sql.statements import (
     Columns,
     Cursor,
     Description,
     GeneralText,
     PreparedStatement,
+    Shortcut,
     Statement,
     Statements,
 )
@@ -43,7 +47,7 @@ from phantomdb.query.values import TEXT, Kind, Type
 from phantomdb.query.wire.fields import type_for
 
 if TYPE_CHECKING:
-    from phantomdb.frontends.postgres._ext import Known
+    from phantomdb.frontends.sql.known_statements import KnownStatements
     from phantomdb.query._ext.wire import ValueReader
 
 ANY_NAME = b"*"  # stands for the name of a statement in parse_key()
@@ -90,7 +94,7 @@ class Prepared(PreparedStatement):
         self._readers: dict[tuple[bytes, int, str], ValueReader] = {}
         self._constant_reader: ValueReader | None = None
         self._formats: dict[tuple[bytes, str], RowFormat] = {}
-        self.known: dict[bytes, Known] = {}  # by the scope and the formats of Bind (fast_calls.py)
+        self.known: dict[bytes, Known] = {}  # by the scope and the formats of Bind
         self.constants: list[object] = []  # the values of the last parameters, which the client has not got
         self.general: GeneralText | None = None  # what has them as parameters
         self.declared = declared
@@ -235,7 +239,7 @@ class Prepared(PreparedStatement):
 
 
 class Moved(PreparedStatement):
-    """A statement that is prepared when the client uses it: another node has had its Parse, or fast_calls.py has."""
+    """A statement that is prepared when the client uses it: another node has had its Parse, or it ran by shape."""
 
     def __init__(self, sql: Statements, definition: Definition) -> None:
         self._sql, self.definition, self.created_s = sql, definition, definition.created_s
@@ -276,6 +280,17 @@ def require_types(row_format: RowFormat, types: Sequence[Type]) -> None:
         raise ResultTypeChanged
 
 
+def encoded_as(statement: Statement, row_format: RowFormat, tag: str, shortcut: Shortcut) -> Known:
+    """Returns the shortcut of a statement with the messages of its answer."""
+    writer = None if row_format.columns is None else row_format.writer
+    tag = "START TRANSACTION" if statement.word == "START" else tag
+    return Known(shortcut, tag, writer, row_format.head, row_format.needs_context)
+
+
+def _unprepared(sql: Statements, like: Definition, text: str) -> Moved:
+    return Moved(sql, Definition(text, like.oids, like.shown, like.created_s))
+
+
 class Portal:
     """A statement with its values. `result` is set when it has run."""
 
@@ -311,6 +326,34 @@ class Portal:
         portal = self.with_rows(Result(names, types, [], tag=tag))
         portal.is_finished = True
         return portal
+
+    def as_cursor(self) -> Portal:
+        """Returns the named portal of a query that has given all its rows."""
+        portal = self.with_rows(None)
+        portal.cursor = FinishedCursor(self.description)
+        return portal
+
+    def learn(self, sql: Statements, cache: KnownStatements, tag: str) -> None:
+        """Called when it has run, with follow_scope() before that run. A Bind with its formats then needs no portal."""
+        prepared, description, (formats, result_formats) = self.prepared, self.description, self.formats
+        key = formats + cache.scope_key + result_formats
+        is_learned = (known := prepared.known.get(key)) is not None and known.source is description
+        if is_learned or description.parameters is not prepared.types or sql.encoding != "utf-8":
+            return
+        if (shortcut := cache.shortcut(description, tag, keeps_types=prepared.is_named)) is None:
+            return
+        known = encoded_as(description.statement, self.row_format, tag, shortcut)
+        known.source, known.text, known.finished = description, prepared.sent, self.finished(tag)
+        known.reader, known.reader_needs_context = prepared.flat_reader(formats), prepared.needs_context
+        if (general := prepared.general) is None:
+            if len(prepared.known) == FORMATS_MAX + SCOPES_MAX:
+                prepared.known.clear()
+            prepared.known[key] = known
+        elif prepared.definition is not None:
+            known.shape = Shape(general.constants, general.free, general.serves)
+            known.unnamed_of = partial(_unprepared, sql, prepared.definition)
+            declared = UINT16.pack(len(prepared.declared)) + b"".join(map(UINT32.pack, prepared.declared))
+            cache.add(general.text, known, (general.shape, declared, key))
 
 
 class FinishedCursor(Cursor):

@@ -88,12 +88,14 @@ class Shortcut(NamedTuple):
     result, or None if nothing has happened and the statement needs the general path.
 
     `run_at_once` neither waits nor takes long; outside of a transaction a change needs Host.commit_after() for that.
-    `places`: which of the statement's parameters, or of the constants that lift() finds, are the values."""
+    `places`: which of the statement's parameters, or of the constants that lift() finds, are the values.
+    `is_direct_change`: a run that has written nothing has had no other effect either."""
 
     run: Callable[[Session, Sequence[object]], Result | None]
     run_at_once: Callable[[Session, Sequence[object]], Result | None] | None
     is_change: bool
     places: tuple[int, ...]
+    is_direct_change: bool = False
 
 
 class CopyStream(NamedTuple):
@@ -463,6 +465,20 @@ class Statements:
         fast, general = self._sql.cached_by_shape(text) or (None, None)
         return None if isinstance(fast, Control) else self._shortcut(fast, general.free if general else ()), general
 
+    def parameter_shortcut(
+        self, text: str, parameters: object
+    ) -> tuple[Shortcut | None, Callable[[object], list[object] | None] | None]:
+        """Returns the shortcut of a text that has just run with a program's parameters. If these are named, or used in
+        another order, also the function that makes its values of them."""
+        if type(parameters) is list and (prepared := self._sql.cached(text, parameters)) is not None:
+            return self._shortcut(prepared, range(len(parameters))), None
+        if not isinstance(parameters, list | dict) or (order := self._sql._orders.get(text)) is None:
+            return None, None
+        in_order = partial(_in_order, order.keys, type(parameters), len(parameters))
+        values = in_order(parameters)
+        prepared = None if values is None else self._sql.cached(cast("str", order), values)  # the order is its key
+        return self._shortcut(prepared, range(len(order.keys))), in_order
+
     def beginning(self, statement: Statement) -> Callable[[], None] | None:
         """Returns a function that begins a transaction with the modes of this BEGIN, or None if it has no modes."""
         modes = statement.node["TransactionStmt"].get("options")
@@ -482,13 +498,15 @@ class Statements:
 
     def reset_shortcut(self, statements: Sequence[Statement]) -> Shortcut | None:
         """Returns the shortcut of statements that have just run, if they are those by which a pool resets a connection
-        after each use. It serves while there is nothing to reset."""
-        session, settings = self.session, self.session.settings
+        after each use, or none, by which it tests one. It serves while there is nothing to reset."""
+        session, settings, result = self.session, self.session.settings, Result()
+        if not statements:
+            return Shortcut(lambda *_: result, lambda *_: result, False, ())
         if len(statements) > len(_RESETS) or not _RESETS.issuperset([one.text.upper() for one in statements]):
             return None
         if "pg_catalog" in session.search_path[1:] or not session.engine.shortcuts.are_on:  # a user's function may win
             return None
-        values, result = settings.values.copy(), Result()
+        values = settings.values.copy()
         counters = [(RunCounter("sql", one.text, is_sampled=False), int(self.is_query(one))) for one in statements]
         for counter, _ in counters[1:]:
             counter.is_part = True
@@ -556,7 +574,8 @@ class Statements:
             return None
         inline = prepared.run_inline if prepared.may_run_inline else None
         is_change = inline is not None and prepared.effects.may_write
-        return Shortcut(prepared.run, inline, is_change, tuple(map(int, places)))
+        is_direct_change = prepared.direct is not None and prepared.direct.apply is not None
+        return Shortcut(prepared.run, inline, is_change, tuple(map(int, places)), is_direct_change)
 
     @property
     def scope(self) -> object:
@@ -602,6 +621,15 @@ class _Conversion:
             ),
             name,
         )
+
+
+def _in_order(keys: Sequence[int | str], kind: object, count: int, parameters: object) -> list[object] | None:
+    """Returns the values of $1, $2, ... of a plan, or None if the parameters do not fit."""
+    given = cast("dict[int | str, object]", parameters)  # or a list
+    try:
+        return [given[key] for key in keys] if type(given) is kind and len(given) == count else None
+    except (LookupError, TypeError):
+        return None
 
 
 class _Row(NamedTuple):

@@ -66,6 +66,9 @@ class Done(Answer):
 
     value_of = staticmethod(itemgetter(2))  # of(message).value, in a tenth of the time
 
+    def wire(self) -> Wire:
+        return "done", self.value
+
 
 class Welcome(Struct):
     """The value of the answer to "hello", which is a map."""

@@ -116,6 +116,14 @@ class Call:
         types = [(name, str if kind is WORD else kind) for name, kind in {**self.arguments, **self.optional}.items()]
         return [(name, kind, frozenset(_choices(kind))) for name, kind in types]
 
+    @property
+    def plain(self) -> list[frozenset[object] | None]:
+        """For each argument, the classes and the texts that check() takes without a closer look. None: anything."""
+        return [
+            frozenset([self.words[at]]) if at in self.words else None if Any in plain else plain
+            for at, (_, _, plain) in enumerate(self._types)
+        ]
+
     def check(self, given: Sequence[object]) -> None:
         """Raises InvalidArgument unless these are its arguments."""
         if len(given) < len(self.arguments) or (len(given) > len(self._types) and not self.takes_more):

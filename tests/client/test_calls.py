@@ -26,6 +26,7 @@ import phantomdb
 import phantomdb.aio
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import Unauthorized
+from phantomdb.core._ext.support import require_thread
 from phantomdb.core.errors import RetryableConflict, SnapshotClosed
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.protocol import frames
@@ -41,7 +42,6 @@ from phantomdb.query.errors import (
     UndefinedTable,
     UniqueViolation,
 )
-from phantomdb.server.node.fast_calls import FastCalls
 from phantomdb.server.node.loop import NodeServer
 from phantomdb.server.node.session_calls import SessionCalls
 from tests.support.server.served import shared_database
@@ -484,6 +484,7 @@ def test_run_retries_a_conflict_raised_by_begin(monkeypatch: pytest.MonkeyPatch)
     """A definition may change while it waits."""
 
     def begin_at_third(calls: SessionCalls, *arguments: Any) -> Any:
+        require_thread()
         begun.append(arguments)
         if len(begun) % 3:
             raise RetryableConflict
@@ -495,7 +496,6 @@ def test_run_retries_a_conflict_raised_by_begin(monkeypatch: pytest.MonkeyPatch)
 
     begun, begin = list[object](), SessionCalls.call_begin
     monkeypatch.setattr(SessionCalls, "call_begin", begin_at_third)
-    monkeypatch.setattr(FastCalls, "_begin", lambda *_: None)
     with shared_database() as url, phantomdb.connect(url) as db:
         assert db.run(lambda _: 1) == 1
         assert asyncio.run(awaited()) == 2

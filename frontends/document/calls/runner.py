@@ -12,6 +12,7 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from phantomdb.core._ext.support import require_thread
 from phantomdb.frontends.document.calls.fast import FastCollection
 from phantomdb.frontends.document.calls.limits import check_of
 from phantomdb.frontends.document.errors import CommandNotSupportedOnView, invalid_text
@@ -111,6 +112,7 @@ class CollectionRunner:
     def read(self, transaction: Transaction | None = None, max_time_ms: int | None = None) -> Reading:
         """Opens the documents for reading. Raises CommandNotSupportedOnView for a view, over which the caller has to
         run a pipeline instead."""
+        require_thread()
         core = self.session(transaction)
         rows, fast = core.transaction_state.rows, self.fast or self.look(transaction)
         snapshot: KeyTransaction | TransactionCore | None = None
@@ -168,6 +170,7 @@ class CollectionRunner:
         self, transaction: Transaction | None, work: Callable[[Documents], T], *, creates: bool = False
     ) -> T | None:
         """Runs `work` and returns its result. None: the collection does not exist, and `creates` is false."""
+        require_thread()
         core = self.session(transaction)
         fast = self.fast or self.look(transaction)
         if fast is not None and (results := fast.write(core, work)) is not None:

@@ -1,7 +1,7 @@
 """What every request of a connection passes."""
 
+from phantomdb.frontends.postgres._ext.fast_queries import FastQueries
 from phantomdb.frontends.postgres.backend import Backend
-from phantomdb.frontends.postgres.fast_calls import FastCalls
 from phantomdb.frontends.postgres.idling import IdleTimer
 from phantomdb.frontends.postgres.moving import Counterpart
 from phantomdb.query.frontends.interfaces import Host
@@ -25,7 +25,7 @@ class OutputFields:
 class BackendFields:
     """The base of Backend, which sets its fields, and has `handle()` and `_fail()`."""
 
-    fast: FastCalls
+    fast: FastQueries
     idle: IdleTimer
     @property
     def _has_waiting_portals(self) -> bool: ...

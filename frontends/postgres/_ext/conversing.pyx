@@ -81,7 +81,7 @@ cdef class BackendFields:
         fast.done_bytes -= size
         self._output.data += fast.done_out
         del fast.done_out[:]
-        if fast.has_new_settings:
+        if fast.cache.has_new_settings:
             self._output.encoding = self._sql.encoding
         self._is_idle, fast.is_ready = False, fast.is_ready and not self._sql.is_implicit
         # ReadyForQuery or Flush, as in handle_next(). A value with the same bytes only makes the answer leave early.
@@ -123,7 +123,7 @@ cdef class BackendFields:
     cdef Request step(self, bytearray received):
         if self._is_skipping or self._incoming or self.has_waiting() or self._session.transaction_state.is_failed:
             return None
-        self.fast.follow_scope()
+        self.fast.cache.follow_scope()
         return self.fast.step(received) if self._output.encoding == "utf-8" else None
 
     def _run_steps(self, Request step, bytearray received not None):
@@ -160,7 +160,7 @@ cdef class BackendFields:
         session = self._session
         self.put_notices()
         self._follow_settings()
-        self.fast.follow_scope()
+        self.fast.cache.follow_scope()
         if not (in_transaction := session.in_transaction):
             self._portals.clear()
             if session.backend.listener is not None:

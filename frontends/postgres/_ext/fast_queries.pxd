@@ -2,7 +2,7 @@
 cimport cython
 
 from phantomdb.query._ext.result cimport ResultFields
-from phantomdb.frontends.sql._ext cimport Shape
+from phantomdb.frontends.sql._ext cimport KnownFields, KnownStatement
 from phantomdb.query._ext.wire cimport RowWriter, ValueReader
 
 cdef struct Span:
@@ -15,16 +15,13 @@ cdef struct Bind:
     Py_ssize_t count
 
 @cython.final
-cdef class Known:
-    cdef object run, run_at_once
-    cdef bint is_change, is_query, is_control, is_beginning, is_ending, needs_context
+cdef class Known(KnownStatement):
+    cdef bint is_query, is_beginning, is_ending, needs_context
     cdef bint needs_cursor           # it has had more rows than the first Execute of a named portal takes
-    cdef tuple places
     cdef bint are_in_order           # the places are 0, 1, 2 and so on
     cdef RowWriter writer
     cdef bytes head, tag
     cdef public object source, finished, unnamed_of
-    cdef public Shape shape
     cdef public str text
     cdef public ValueReader reader
     cdef public bint reader_needs_context
@@ -44,18 +41,18 @@ cdef class Request:
 
 cdef class FastQueries:
     cdef object session
-    cdef object sql, prepared_class, lift, convert, commit_after, send_part
+    cdef KnownFields cache
+    cdef object sql, prepared_class, convert, commit_after, send_part, report_settings
     cdef dict named, portals
     cdef tuple refusals
-    cdef public object unnamed
-    cdef public dict parsed, texts, shapes
-    cdef public bytes scope_key
-    cdef public bint is_ready, has_new_settings
+    cdef public object unnamed, bookkeeping
+    cdef public bint is_ready
     # The beginning of a batch that answer() has run although it has returned None, and the answer to that.
     cdef Py_ssize_t done_bytes
     cdef bytearray done_out
     cdef bytes answer(self, bytes data)
     cdef bytes answer_other(self, bytes data)
+    cpdef close(self, bint is_portal, str name)
     cdef bint closes(self, const char **at, const char *end) except -1
     cdef bint runs_in_batch(self, Request request, const char *at, const char *end) except -1
     cdef int ready(self, bytearray out, bint has_ended) except -1

@@ -5,7 +5,7 @@
 
 answer() is for the server's loop, and neither fails nor waits. It takes one such request, or a short batch of them, as
 far as it gets: JDBC's BEGIN and SAVEPOINT before a statement, or a pipeline. run_waiting() runs one in a thread.
-Everything else is left to backend.py.
+Everything else is left to backend.py. The statements are those of frontends/sql/known_statements.py.
 """
 cimport cython
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_FromStringAndSize, PyByteArray_GET_SIZE
@@ -14,9 +14,9 @@ from cpython.object cimport PyObject
 from cpython.unicode cimport PyUnicode_DecodeUTF8
 from libc.string cimport memchr, memcmp, memcpy
 
-import re
 from functools import partial
 
+from phantomdb.frontends.sql._ext import lift
 from phantomdb.query._ext.result cimport recycle
 from phantomdb.core._ext.support cimport limit_work
 from phantomdb.core._ext.support import limited
@@ -35,26 +35,16 @@ cdef bytes BOUND = b"2\0\0\0\4", PARSED_AND_BOUND = b"1\0\0\0\4" + BOUND, SUSPEN
 cdef bytes IDLE = b"Z\0\0\0\5I", IN_TRANSACTION = b"Z\0\0\0\5T"
 cdef bytes SYNC = b"S\0\0\0\4", FLUSH = b"H\0\0\0\4"
 cdef bytes CLOSE_PORTAL = b"C\0\0\0\6P\0", CLOSE_COMPLETE = b"3\0\0\0\4"
-# A name with a digit is no keyword.
-cdef object NUMBERED_SAVEPOINT = re.compile(r'((?:RELEASE )?SAVEPOINT )("?)(?=[a-z_]+[0-9])([a-z_0-9]{1,63})\2')
-
-
-cpdef tuple lift_savepoint(str text):
-    if not text.startswith(("SAVEPOINT ", "RELEASE ")) or (match := NUMBERED_SAVEPOINT.fullmatch(text)) is None:
-        return None
-    return match[1], [match[3]], None
 
 
 @cython.final
-cdef class Known:
-    def __init__(self, run, run_at_once, bint is_change, tuple places not None, RowWriter writer, bytes head not None,
-                 bytes tag not None, bint needs_context):
-        self.run, self.run_at_once, self.is_change, self.places = run, run_at_once, is_change, places
-        self.writer, self.head, self.tag, self.needs_context = writer, head, tag, needs_context
-        self.is_beginning, self.is_ending = tag in (b"BEGIN", b"START TRANSACTION"), tag in (b"COMMIT", b"ROLLBACK")
-        self.are_in_order = places == tuple(range(len(places)))
-        self.is_query = tag == b"SELECT"
-        self.is_control = tag not in (b"SELECT", b"INSERT 0", b"UPDATE", b"DELETE", b"MERGE")
+cdef class Known(KnownStatement):
+    def __init__(self, shortcut, str tag not None, RowWriter writer, bytes head not None, bint needs_context):
+        KnownStatement.__init__(self, shortcut, tag)
+        self.writer, self.head, self.needs_context = writer, head, needs_context
+        self.tag, self.is_query = b"INSERT 0" if tag == "INSERT" else tag.encode(), tag == "SELECT"
+        self.is_beginning, self.is_ending = tag in ("BEGIN", "START TRANSACTION"), tag in ("COMMIT", "ROLLBACK")
+        self.are_in_order = self.places == tuple(range(len(self.places)))
 
 
 @cython.final
@@ -172,11 +162,16 @@ cdef inline const char *end_for(const char *at, const char *end, char letter, Sp
 
 
 cdef class FastQueries:
-    def __init__(self, sql, dict portals not None, prepared_class, lift, convert, commit_after, send_part,
-                 tuple refusals not None):
+    def __init__(self, sql, KnownFields cache not None, dict portals not None, prepared_class, commit_after, send_part,
+                 report_settings, tuple refusals not None):
         self.sql, self.session, self.named, self.portals = sql, sql.session, sql.prepared, portals
-        self.prepared_class, self.lift, self.convert, self.send_part = prepared_class, lift, convert, send_part
-        self.commit_after, self.refusals, self.done_out = commit_after, refusals, bytearray()
+        self.cache, self.prepared_class, self.convert = cache, prepared_class, sql.converter()
+        self.commit_after, self.send_part, self.report_settings = commit_after, send_part, report_settings
+        self.refusals, self.done_out = refusals, bytearray()
+
+    @property
+    def parsed(self):
+        return self.cache.parsed
 
     cdef bytes answer(self, bytes data):
         cdef Request request
@@ -203,7 +198,7 @@ cdef class FastQueries:
             at = stop
         count = letters.count(b"E") + letters.count(b"Q")
         try:
-            answer = self.answer_bookkeeping(bytes(letters), bodies) if count == 0 or letters == b"Q" else None
+            answer = self.bookkeeping.answer(bytes(letters), bodies) if count == 0 or letters == b"Q" else None
         except self.refusals:
             return None
         if answer is not None:
@@ -211,7 +206,7 @@ cdef class FastQueries:
         if letters == b"Q" or count > AT_ONCE_STATEMENTS_MAX or not letters.endswith((b"S", b"Q")):
             return None
         try:
-            return limited(self._answer_batch, data) if self.may_run_batch() else None       # one limit for all
+            return limited(self._answer_batch, data) if self.cache.may_run_batch() else None  # one limit for all
         except UnicodeDecodeError:                           # the general path meets it again, and reports it
             return None
 
@@ -225,7 +220,7 @@ cdef class FastQueries:
         cdef bint has_ended = False
         while at < end:
             if skip(&at, end, SYNC):
-                if self.sql.is_implicit and not (has_ended := at == end and self.commit_implicit()):
+                if self.sql.is_implicit and not (has_ended := at == end and self.cache.commit_implicit()):
                     return None
                 self.ready(self.done_out, has_ended)
             elif not (skip(&at, end, FLUSH) or self.closes(&at, end)):
@@ -239,12 +234,21 @@ cdef class FastQueries:
                 has_ended = request.known.is_ending
                 if request.is_simple:
                     self.ready(self.done_out, has_ended)
-                elif self.has_new_settings:
-                    self.follow_scope()
+                elif self.cache.has_new_settings:
+                    self.cache.follow_scope()
             self.done_bytes = at - begin
         answer, self.done_bytes = bytes(self.done_out), 0
         del self.done_out[:]
         return answer
+
+    cpdef close(self, bint is_portal, str name):
+        if is_portal:
+            self.portals.pop(name, None)
+            self.session.cursors.pop(name, None)
+        elif name:
+            self.named.pop(name, None)
+        else:
+            self.unnamed = None
 
     cdef bint closes(self, const char **at, const char *end) except -1:
         """Handles a Close, if that comes next, and moves past it."""
@@ -269,7 +273,7 @@ cdef class FastQueries:
         if not (known.is_beginning or is_inside(self.session)):
             if is_synced:
                 commits |= known.is_change
-            elif known.is_control or not self.begin_implicit():
+            elif known.is_control or not self.cache.begin_implicit():
                 return False
         return (at == end or not commits) and self.run(request, False)
 
@@ -277,9 +281,10 @@ cdef class FastQueries:
         """Appends ReadyForQuery. `has_ended`: the transaction has, though its commit may still wait for the disk."""
         if has_ended:
             self.portals.clear()
-        if self.has_new_settings:
-            self.has_new_settings = False
-            append(out, self.follow_settings())
+        if self.cache.has_new_settings:
+            self.cache.has_new_settings = False
+            self.cache.follow_scope()
+            append(out, self.report_settings())
         return append(out, IDLE if has_ended or not is_inside(self.session) else IN_TRANSACTION)
 
     def is_brief(self, bytes data not None):
@@ -305,22 +310,15 @@ cdef class FastQueries:
             return None
 
     cdef Request simple(self, const char *at, const char *end):
-        cdef Known known
         cdef Request request
-        cdef list constants = []
+        cdef tuple found
         if end_of(at, end, c'Q') != end or memchr(at + <int> HEAD_BYTES, 0, end - at - HEAD_BYTES) != end - 1:
             return None
         text = PyUnicode_DecodeUTF8(at + <int> HEAD_BYTES, end - at - HEAD_BYTES - 1, NULL)
-        known = self.texts.get(text)
-        if known is None:
-            if not self.shapes or (lifted := lift_savepoint(text) or self.lift(text)) is None:
-                return None
-            shape, constants, rows = lifted
-            known = self.shapes.get(shape)
-            if known is None or rows is not None or (constants := known.shape.values_of(constants)) is None:
-                return None
-        request = request_for(known, text, b"")
-        request.constants, request.is_simple = constants, True
+        if (found := self.cache.find(text, [])) is None:
+            return None
+        request = request_for(found[0], text, b"")
+        request.constants, request.is_simple = found[1], True
         return request
 
     cdef Request step(self, bytearray received):
@@ -359,7 +357,7 @@ cdef class FastQueries:
             parse = PyBytes_FromStringAndSize(at[0] + <int> HEAD_BYTES, stop - at[0] - HEAD_BYTES)
             if not parse.startswith(b"\0"):                  # it has a name
                 return None
-            unnamed, at[0] = self.parsed.get(parse), stop
+            unnamed, at[0] = self.cache.parsed.get(parse), stop
         stop = end_of(at[0], end, c'B')
         if stop == NULL or not parse_bind(at[0] + <int> HEAD_BYTES, stop, &bind) or (is_parsed and bind.statement.size):
             return None
@@ -385,7 +383,7 @@ cdef class FastQueries:
 
     cdef Known known_of(self, prepared, const Bind *bind):
         """prepared.known[formats + scope_key + result formats], without making that key; a statement has few."""
-        cdef Span scope = Span(PyBytes_AS_STRING(self.scope_key), PyBytes_GET_SIZE(self.scope_key))
+        cdef Span scope = Span(PyBytes_AS_STRING(self.cache.scope_key), PyBytes_GET_SIZE(self.cache.scope_key))
         cdef const char *key
         cdef bytes whole
         if type(prepared) is not self.prepared_class:
@@ -402,14 +400,14 @@ cdef class FastQueries:
         """The request for an unnamed statement that differs from earlier ones only in constants."""
         cdef Known known
         cdef Request request
-        if not self.shapes or len(parse) > AT_ONCE_BYTES_MAX:
+        if not self.cache.shapes or len(parse) > AT_ONCE_BYTES_MAX:
             return None
         written, _, declared = parse[1:].partition(b"\0")
-        if (lifted := self.lift(text := (<bytes> written).decode())) is None:
+        if (lifted := lift(text := (<bytes> written).decode())) is None:
             return None
         shape, constants, _ = lifted
-        known = self.shapes.get(
-            (shape, declared, bytes_of(bind.formats) + self.scope_key + bytes_of(bind.result_formats)))
+        known = self.cache.shapes.get(
+            (shape, declared, bytes_of(bind.formats) + self.cache.scope_key + bytes_of(bind.result_formats)))
         if known is None or (constants := known.shape.values_of(constants)) is None or (
                 bind.count + len(constants) != len(known.reader.fields)):
             return None
@@ -466,7 +464,8 @@ cdef class FastQueries:
             if is_suspended:
                 known.needs_cursor = True
                 return False
-            self.keep_finished(request.portal, known.finished)
+            portal = self.portals[request.portal] = known.finished.as_cursor()
+            self.session.cursors[request.portal] = portal.cursor
         elif not (request.is_simple or request.closes_portal) and is_inside(self.session):
             self.portals[request.portal] = known.finished.with_rows(result) if is_suspended else known.finished
         elif self.portals:

@@ -2,3 +2,4 @@
 include "frames.pxd"
 include "embedded_runs.pxd"
 include "shapes.pxd"
+include "known_statements.pxd"

@@ -2,6 +2,7 @@ from .deep_calls import *
 from .embedded_runs import *
 from .frames import *
 from .function_runs import *
+from .known_statements import *
 from .parse_trees import *
 from .passed_values import *
 from .routine_values import *

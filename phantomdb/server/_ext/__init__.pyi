@@ -7,3 +7,4 @@ from .relaying import *
 from .request_counters import *
 from .rounds import *
 from .sending import *
+from .statement_calls import *

@@ -4,7 +4,7 @@
     server_state.py  what the connections share
     dispatcher.py  where a request runs, whatever its protocol: inline in that thread, or as a job (../requests/)
     changes.py, brief_waits.py, across_nodes.py   what an inline request may wait for: its commit, a row, other nodes
-    fast_calls.py  the calls that can run inline; statements.py has a connection's texts for them
+    calls.py, session_calls.py   the calls, wherever they run; those of SQL are in ../_ext/statement_calls.pyx
     call_jobs.py   the calls that run in turn
     frontend_calls.py  the call that reaches any installed frontend
     gate.py    the server's key, for encrypted connections

@@ -3,7 +3,8 @@
     [7, "sql", "SELECT name FROM item WHERE id = ?", [5]]
         ->  [7, "rows", ["name"], [[5]], [["cup"]], "SELECT", 1, ...]
 
-`run` returns the answer without the call's number: a status and its fields.
+`run` returns the answer without the call's number: a status and its fields. It is for a thread. The loop first tries
+the calls of _INLINE by itself (_ext/fast_answers.pyx), and each raises WouldBlock before it does what needs a thread.
 """
 
 from __future__ import annotations
@@ -12,12 +13,15 @@ import contextlib
 import itertools
 import os
 import shutil
+import sys
 import tempfile
 from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.support import is_inline, require_thread
 from phantomdb.core.errors import (
     CommitUnknown,
     InvalidArgument,
@@ -30,11 +34,15 @@ from phantomdb.core.errors import (
     TransactionLost,
     WritesStopped,
 )
+from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.transactions import ISOLATIONS, TransactionKeyValue
 from phantomdb.core.support.stopping import thread
 from phantomdb.core.version import __version__
 from phantomdb.embedded.session_transactions import keys_in
+from phantomdb.frontends.sql._ext import KnownStatement
+from phantomdb.frontends.sql.known_statements import KnownStatements
+from phantomdb.frontends.sql.statements import Shortcut, Statements
 from phantomdb.protocol.answers import (
     MESSAGE_BYTES_MAX,
     VALUE_TAG,
@@ -43,6 +51,7 @@ from phantomdb.protocol.answers import (
     Documents,
     Done,
     Failure,
+    Message,
     Page,
     Rows,
     State,
@@ -55,35 +64,42 @@ from phantomdb.protocol.errors import AnswerLost, Overloaded, Unauthorized, desc
 from phantomdb.protocol.types import type_to_wire
 from phantomdb.protocol.values import unpacked
 from phantomdb.query.errors import StatementCancelled, UndefinedCursor
+from phantomdb.query.prepared.control import TAGS as CONTROL_TAGS
 from phantomdb.query.result import Result
 from phantomdb.query.roles import Role, role_named
 from phantomdb.query.state.identity import require
+from phantomdb.query.support.bounded import Bounded
 from phantomdb.query.support.cancellation import Cancellation
+from phantomdb.query.values import Type, in_documents
+from phantomdb.query.values.outputs import document_rows
+from phantomdb.server._ext import StatementCalls
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.cluster.request_term import Effects
 from phantomdb.server.node import frontend_calls, routes, unreadable
-from phantomdb.server.node.fast_calls import FastCalls, FastPeer
+from phantomdb.server.node.dispatcher import WRITES_MAX, Dispatcher
 from phantomdb.server.node.paging import paged
 from phantomdb.server.node.placement import Placement
 from phantomdb.server.node.receipt_store import ReceiptStore
 from phantomdb.server.node.receipts import Receipts, require_identity
 from phantomdb.server.node.session_calls import SessionCalls
 from phantomdb.server.node.sessions import Holder
-from phantomdb.server.node.statements import Statements
 from phantomdb.server.node.streams import Stream, opened
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine import Snapshot
+    from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
     from phantomdb.core.storage.term import Term
     from phantomdb.core.storage.timestamps import AsOf
     from phantomdb.query.state.settings import SettingsSnapshot
     from phantomdb.query.support.shortcuts import Reason
+    from phantomdb.server._ext import FastAnswers
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
 
 PAGE_ROWS = 10_000  # in an answer; the rest waits for "next"
 STREAM_BYTES = 2 << 20  # of Arrow data in a page
 UPLOADED_CALL_BYTES_MAX = 2 << 30
+FORMS_MAX = 256
+_Form = tuple[tuple[Type, ...], list[list[object]], bool]
 _CHANGING = frozenset(call.name for call in CALLS if call.may_write)  # these must take effect only once
 _IN_BULK = ("many", "documents", "kv")  # these may be uploaded
 # All other calls are statements.
@@ -108,9 +124,18 @@ _KINDS = dict.fromkeys(
 )
 _WITHOUT_SESSION = frozenset(call.name for call in CALLS if not call.needs_hello)
 _STATEMENT = Kind.STATEMENT
-# The calls that the fast path (fast_calls.py) knows, and what is counted when one comes here.
-_MISSED: dict[str, Reason] = {"sql": "server_text", "run": "server_statement"}
-_MISSED.update(dict.fromkeys(("documents", "kv", "begin", "commit", "rollback", "mark"), "server_call"))
+_OF_TRANSACTIONS = ("begin", "commit", "rollback")
+# The calls that the loop tries, each with its forms.
+_INLINE = {
+    name: [(len(call.arguments), call.plain) for call in CALLS if call.name == name]
+    for name in ("sql", "run", "documents", "find", "kv", "mark", "keep", *_OF_TRANSACTIONS)
+}
+# What is counted when one of them has needed a thread.
+_MISSED: dict[str, Reason] = dict.fromkeys(_INLINE.keys() - {"keep"}, "server_call")
+_MISSED.update(sql="server_text", run="server_statement")
+_BRIEF_READS, _BRIEF_CHANGES = ("find_one", "count_documents"), ("update_one", "delete_one")  # of a collection
+_WITH_CURSORS = frozenset(("aggregate", "list_indexes", "list_search_indexes", "list_collections"))
+_READS_OF_KEYS = frozenset(("get", "multi_get", "scan", "snapshot"))
 # Methods of the database, and the role that each needs.
 _DATABASE = {
     "stats": Role.READER,
@@ -133,10 +158,12 @@ def _require_recent_client(version: int, fields: set[str]) -> None:
         )
 
 
-class Connection(Holder, FastPeer, Protocol):
+class Connection(Holder, Protocol):
     """A connection, as far as its calls are concerned."""
 
     client: Client
+    dispatcher: Dispatcher
+    fast: FastAnswers
     message_bytes_max: int
 
     def admit(self) -> None: ...
@@ -144,11 +171,12 @@ class Connection(Holder, FastPeer, Protocol):
     def between_calls(self, task: Callable[[], object]) -> None: ...
 
 
-class Calls(SessionCalls):
+class Calls(StatementCalls, SessionCalls):
     """The calls of one connection; one runs at a time."""
 
     def __init__(self, server: ServerState, peer: Connection) -> None:
-        super().__init__(server.database, peer.client)
+        StatementCalls.__init__(self, peer.fast)
+        SessionCalls.__init__(self, server.database, peer.client, peer.dispatcher)
         self._server, self._peer = server, peer
         self._takes_arrow = self._takes_parts = False
         self.placement = Placement(server.host, self._end_with_term, self._goes_on)
@@ -157,9 +185,10 @@ class Calls(SessionCalls):
         self._settings: dict[str, str] = {}  # of the session, as the client knows them
         self._has_told_others = False  # the client may take other settings for those of the open transaction
         self._first_settings: SettingsSnapshot | None = None  # those of a new session
-        self._statements = Statements()
-        self._types: object = None  # of the last result whose columns were sent
-        self._wire_types: list[list[object]] = []
+        self._forms: Bounded[int, _Form] = Bounded(FORMS_MAX)  # by id(): the results of one plan share their types
+        self._scope: object = None  # of the session, if the statement cache is known to follow it
+        self._generation = 0  # of the keys, at the last check of the client's
+        self._keys: dict[bool, KeySpace | TransactionKeyValue] = {}  # that passed the checks, by whether to write
         self._results: dict[int, Iterator[Any]] = {}  # unfetched pages, by number
         self._streams: dict[int, Stream] = {}
         self._snapshots: dict[int, Snapshot] = {}
@@ -167,10 +196,12 @@ class Calls(SessionCalls):
         self._identity: bytes | None = None  # of a session that another connection may resume
         self._window = 1
         self._is_fence_deferred = False  # hello has left it to the first call that may write
-        self.fast = FastCalls(self, peer, self.placement, self._statements)
         self._by_name: dict[str, Callable[..., Answer]] = {
             name.removeprefix("call_"): getattr(self, name) for name in dir(self) if name.startswith("call_")
         }
+        for name, forms in _INLINE.items():
+            call = self._by_name[name]
+            peer.fast.calls[name] = partial(self._begin_or_end, call) if name in _OF_TRANSACTIONS else call, forms
 
     def run(self, name: str, arguments: list[Any], number: Any = 0) -> Wire:
         """Raises any error of the database, and InvalidArgument if the arguments do not fit the call."""
@@ -197,7 +228,8 @@ class Calls(SessionCalls):
             shortcuts = self.session.engine.shortcuts
             if name in _MISSED:
                 shortcuts.missed(_MISSED[name])
-        self.generation_checked, self._is_inner_used = generation, True
+        self._generation, self._is_inner_used = generation, True
+        self._keys.clear()
         for session in (self._session, self._inner):
             if session is not None:
                 session.within = self._interruption
@@ -250,9 +282,48 @@ class Calls(SessionCalls):
         return Failure(fields).wire()
 
     def after_call(self) -> None:
-        """Called between two calls."""
-        if self._session is not None:
-            self.fast.after_call()
+        """Notes what the next calls need to know of the session, if they are to run inline."""
+        if (session := self._session) is None:
+            return
+        fast, inner = self._fast, self.inner
+        if self._scope is not session.scope:
+            self._scope = session.scope
+            self._known.follow_scope()
+        self._keys.clear()
+        fast.session = self._dispatcher.session = inner or session
+        fast.generation_checked, self._dispatcher.term = self._generation, self.placement.bound_term
+        transaction = self.transaction or session.transaction_state.transaction
+        self._state, fast.is_inside = None, transaction is not None
+        if transaction is None:
+            self.client.set_in_transaction(False)
+        fast.is_ready = (
+            session.engine.shortcuts.are_on
+            and session.settings.only_executor is None
+            and (inner is None or (inner.scope == session.scope and inner.settings.only_executor is None))
+            and not (transaction and (transaction.is_holding or self.has_lost_transaction))
+        )  # the statements of one that holds may wait for locks
+
+    def _begin_or_end(self, call: Callable[..., Answer], *arguments: object) -> Answer:
+        """Runs a call of _OF_TRANSACTIONS inline, with what follows each call in a thread."""
+        answer = call(*arguments)
+        if not self._fast.awaits_commit:
+            if self.transaction is not None:
+                self.count_transaction(None)
+            self.after_call()
+        return answer
+
+    def is_brief(self, call: Message) -> bool:
+        """Whether the call reads or changes rows, and may run inline."""
+        match call:
+            case [_, "run", int(number), parameters] if 0 <= number < len(self._texts):
+                found = self._known.find(self._texts[number], parameters)
+            case [_, "sql", str(text)] | [_, "sql", str(text), _]:
+                found = self._known.find(text, call[3] if len(call) > 3 else ())
+            case [_, "documents", _, "find_one", *_] | [_, "kv", "get" | "put" | "delete", *_]:
+                return not self._fast.is_inside
+            case _:
+                return False
+        return found is not None and found[0].run_at_once is not None and not found[0].is_control
 
     def expect(self) -> None:
         """Called before a call is handed to a thread, so that interrupt() ends it even before it has begun."""
@@ -383,12 +454,13 @@ class Calls(SessionCalls):
             session.identity.log_in_as(role := role_named(wanted))
             session.take_stored_settings()
         session.outlives_joined = greeting.get("one_session") is True
-        self.sql = session.frontend("sql")
+        self.sql, self._shortcuts = session.frontend("sql"), Statements(session)
+        self._known = KnownStatements(self._shortcuts, self._dispatcher, self._after_control)
         self._session = session
         session.backend.connect(self.client.protocol, self.client.origin.address, lambda _: self._peer.hang_up())
         session.advisory_holder.on_loss = self._end_with_term
         self._takes_arrow, self._takes_parts = greeting.get("arrow") is True, greeting.get("parts") is True
-        self._statements.takes_json_text = greeting.get("json_text") is True
+        self._takes_json_text = greeting.get("json_text") is True
         self._first_settings, session.is_borrowed = session.settings.snapshot(), greeting.get("borrowed") is True
         self._configure(greeting.get("settings") or {})
         if (identity := greeting.get("session")) is not None:
@@ -449,6 +521,7 @@ class Calls(SessionCalls):
     def _take_receipts(self, fence: bytes | None) -> None:
         assert self._identity is not None
         self.receipts = Receipts(self.session, self._identity, self._window, fence=fence)
+        self._fast.receipts = self.receipts.numbers
         self._note_term()
 
     def _configure(self, settings: dict[str, str]) -> None:
@@ -496,23 +569,28 @@ class Calls(SessionCalls):
 
     # ---------------------------------------------------------------- SQL
 
-    def call_sql(self, text: str, parameters: Any = ()) -> Rows:
-        result = self._frontend("sql").execute_stored(text, parameters)
-        if (number := self._statements.number_of(text)) is not None:
-            self._statements.columns[number] = result.names, result.types
-        self.fast.learn(text, parameters, result)
-        return self._answered(result, number)
+    def _execute_any(self, text: str, parameters: object) -> Result:
+        """Runs a text in a thread, and learns its shortcut."""
+        sql = self._frontend("sql")
+        self._known.follow_scope()  # pipelined calls have no after_call() between them
+        self._scope = None
+        result: Result = sql.execute_stored(text, parameters)
 
-    def call_run(self, number: int, parameters: Any) -> Answer:
-        """Run an earlier statement again, by its number."""
-        texts, told = self._statements.texts, self._statements.columns
-        if not 0 <= number < len(texts):
-            raise InvalidArgument(f"this connection has no statement {number}")
-        result = self._frontend("sql").execute_stored(texts[number], parameters)
-        self.fast.learn(texts[number], parameters, result)
-        answer = self._answered(result, has_columns=told.get(number) != (result.names, result.types))
-        told[number] = result.names, result.types
-        return answer
+        def known(shortcut: Shortcut) -> KnownStatement | None:
+            # A change could not give up if the parsing of its json fails.
+            is_refused = shortcut.is_change and self._form_of(result.types)[2]
+            return None if is_refused else KnownStatement(shortcut, result.tag)
+
+        is_control = result.tag in CONTROL_TAGS and ";" not in text.rstrip("; \n")
+        self._known.learn(text, parameters, result.tag, self._shortcuts.split(text)[0] if is_control else None, known)
+        return result
+
+    def _after_control(self) -> None:
+        """Called when the commit of an inline COMMIT has an outcome, before its answer is sent."""
+        self.after_call()
+        answer = self._fast.held
+        assert isinstance(answer, Rows)
+        self._report_session(answer)
 
     def call_many(self, text: str, rows: list[Any], has_result: bool = False) -> Answer:
         if has_result:
@@ -533,21 +611,14 @@ class Calls(SessionCalls):
                 return self._by_name[name](*arguments)
         raise InvalidArgument(f"an uploaded call is one of {', '.join(_IN_BULK)}")
 
-    def _answered(self, result: Result, number: int | None = None, *, has_columns: bool = True) -> Rows:
-        notices = list(map(str, self._frontend("sql").notices))
-        session = self.session
-        answer = Rows(None, None, None, result.tag, result.row_count, None, notices, self.state, number)
-        if self.placement.has_new_routes():
-            answer.state |= int(State.NEW_ROUTES)
-        is_set = session.settings.values != self._settings or (session.outlives_joined and session.has_run_set)
-        if is_set and not session.in_transaction:
-            answer.settings = self._settings = dict(session.settings.values)
-            session.has_run_set = False
-        answer.taken_values, answer.transaction_settings = self.take_values(), self._transaction_settings()
-        if not result.has_rows:
-            return answer
-        if not self._statements.takes_json_text:
-            result = result.with_documents()
+    def _form_of(self, types: tuple[Type, ...]) -> _Form:
+        """Returns the types of a result, those of its answer, and whether its rows must become documents for that."""
+        gives_documents = not self._takes_json_text and document_rows(types) is not None
+        sent = map(in_documents, types) if gives_documents else types
+        return self._forms.put(id(types), (types, list(map(type_to_wire, sent)), gives_documents))
+
+    def _page(self, answer: Rows, result: Result) -> None:
+        """Gives an answer the first page of the rows, and keeps the others."""
         if self._takes_arrow and (arrow := result.streams(PAGE_ROWS, STREAM_BYTES)) is not None:
             answer.row_count, streams = arrow
             answer.rows, answer.rest = next(streams), self._keep(streams)
@@ -558,11 +629,18 @@ class Calls(SessionCalls):
             answer.row_count = result.row_count
         if answer.rest is not None and self.receipts is not None and self.receipts.has_written:
             answer.state |= int(State.HAS_WRITTEN)
-        if has_columns:
-            if result.types is not self._types:  # statements that share a plan share this tuple
-                self._types, self._wire_types = result.types, [type_to_wire(type_) for type_ in result.types]
-            answer.names, answer.types = list(result.names), self._wire_types
-        return answer
+
+    def _report_session(self, answer: Rows) -> None:
+        """Gives an answer what its call has left in the session."""
+        session = self.session
+        answer.state = self._state = self.state
+        if self.placement.has_new_routes():
+            answer.state |= int(State.NEW_ROUTES)
+        is_set = session.settings.values != self._settings or (session.outlives_joined and session.has_run_set)
+        if is_set and not session.in_transaction:
+            answer.settings = self._settings = dict(session.settings.values)
+            session.has_run_set = False
+        answer.taken_values, answer.transaction_settings = self.take_values(), self._transaction_settings()
 
     def _transaction_settings(self) -> dict[str, str] | None:
         """The settings of the open transaction while they are not the session's, and once more when they are again."""
@@ -661,27 +739,34 @@ class Calls(SessionCalls):
         self, collection: str | None, method: str, arguments: list[object], named: dict[str, object]
     ) -> Answer:
         """A method of a collection, or of the database of documents, with PyMongo's arguments."""
+        if collection is None or not (method in _BRIEF_READS or (method in _BRIEF_CHANGES and self.is_local)):
+            require_thread()
         target = self._frontend("document") if collection is None else self._collection(collection)
-        if not hasattr(type(target), method):
+        if not hasattr(type(target), method := sys.intern(method)):  # classes cache the lookups of such names
             raise InvalidArgument(
                 f"{method} is a method of {'a collection' if collection is None else 'the database, nil'}"
             )
         result = getattr(target, method)(*arguments, **named)
-        if method in ("aggregate", "list_indexes", "list_search_indexes", "list_collections"):
+        if method in _WITH_CURSORS:
             return self._pages(result)
         return Done(None if method == "create_collection" else result)
 
     def _collection(self, name: str) -> Any:
         """Outside transactions the same object is reused, because it caches its fast paths."""
+        if self._fast.is_inside:
+            require_thread()
         if self.transaction is not None:
             return self._frontend("document").collection(name)
         collection = self.collections.get(name)
         if collection is None:
+            require_thread()
             collection = self.collections.put(name, self.session.frontend("document").collection(name))
         return collection
 
     def call_find(self, collection: str, arguments: dict[str, Any]) -> Answer:
         session, cursor = self.inner or self.session, self._collection(collection).find(**arguments)
+        if is_inline():  # which is not shown as a statement
+            return self._pages(iter(cursor))
         return session.backend.run(session, "documents", f"{collection}.find", lambda: self._pages(iter(cursor)))
 
     def call_explain(self, collection: str, arguments: dict[str, object]) -> Answer:
@@ -695,17 +780,30 @@ class Calls(SessionCalls):
     # ---------------------------------------------------------------- keys and values
 
     def call_kv(self, method: str, *arguments: Any) -> Answer:
-        writes = method not in ("get", "multi_get", "scan", "snapshot")
-        keys = keys_in(self.inner or self.session, Role.WRITER if writes else Role.READER)
+        writes = method not in _READS_OF_KEYS
+        if (keys := self._keys.get(writes)) is None:
+            session = self.inner or self.session
+            if isinstance(session.identity.role, str) or (session.in_transaction and not self.is_local):
+                require_thread()  # its rights are in the catalog; its keys may be at another node
+            keys = self._keys[writes] = keys_in(session, Role.WRITER if writes else Role.READER)
+        if method == "get":
+            return Done(keys.get(arguments[0]))
+        if method not in ("put", "delete") or len(arguments[-1]) > self.database.store.options.value_threshold_bytes:
+            require_thread()
         if method == "get_for_update":
             if not isinstance(keys, TransactionKeyValue):
                 raise InvalidArgument("get_for_update needs a transaction: send begin first")
             key, timeout_s = arguments
             return Done(keys.get_for_update(key, timeout_s=timeout_s))
-        if writes and self.receipts is not None and not self.in_transaction:
-            with self.database._transaction_at(0, "serializable") as transaction:  # it reads nothing
-                getattr(transaction.kv, method)(*arguments)
-                self.receipts.take(transaction, is_all=False, answer=Done().wire())
+        if isinstance(keys, TransactionKeyValue):
+            if keys._core.write_count > WRITES_MAX:  # the next write may spill them
+                require_thread()
+        elif writes and (commits := self.session.commits) is not None:
+            store = self.database.store
+            core = TransactionCore(store.engine, True, 0, store.transaction_bytes)  # it reads nothing
+            getattr(TransactionKeySpace(core, KV_PREFIX), sys.intern(method))(*arguments)
+            if not commits.take(core, is_all=True):  # with the call's receipt
+                core.commit()
             return Done()
         if method == "snapshot":
             number = next(self._numbers)

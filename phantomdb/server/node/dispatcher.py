@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.storage.transactions import end_commit, log_commit
 from phantomdb.core.errors import CommitUnknown
@@ -29,7 +29,6 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
 
-T = TypeVar("T")
 EXACT_LOCK_S, EXACT_STATEMENT_S = 1.0, 10.0  # shorter limits leave no time for a wait without a thread
 WRITES_MAX = 1000  # of a transaction that the loop ends
 
@@ -47,6 +46,12 @@ class Line(Protocol):
     def run_in_thread(self, request: bytes) -> None:
         """Hands a request that has waited to the pool."""
 
+    def prepare_commit(self, transaction: KeyTransaction) -> bool:
+        """Adds what the protocol commits with the session's transaction. False: that needs a thread."""
+
+    def await_commit(self, done: Callable[[], object]) -> None:
+        """Holds back the answer to the running request, whose commit has begun, and calls `done` before it is sent."""
+
     def note_outcome(self, error: Exception | None) -> None:
         """Answers the request whose commit has ended. Any thread may call this."""
 
@@ -57,20 +62,6 @@ class Line(Protocol):
         """Hands the request whose commit has been refused to the pool."""
 
     def hang_up(self) -> None: ...
-
-
-class _DeferredCommit:
-    """Takes a session's transaction instead of committing it. That of a direct run is a bare TransactionCore."""
-
-    transaction: KeyTransaction | TransactionCore | None = None
-
-    def begin(self) -> None:
-        pass
-
-    def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool) -> bool:
-        if is_all and (transaction.core if isinstance(transaction, KeyTransaction) else transaction).write_count:
-            self.transaction = transaction
-        return self.transaction is not None
 
 
 class Dispatcher:
@@ -85,7 +76,7 @@ class Dispatcher:
         self.term: Term | None = None  # in which that session runs
         self.waiting: bytes | None = None  # the request that waits for a row or a grant
         self._has_grant = False  # the running request has one that was asked for after it came
-        self._committing: tuple[TransactionCore, Callable[[bool], object]] | None = None  # by commit_open()
+        self._committing: tuple[TransactionCore, Callable[[bool], object]] | None = None  # by commit()
 
     # ---------------------------------------------------------------- inline
 
@@ -177,21 +168,9 @@ class Dispatcher:
 
     # ---------------------------------------------------------------- commits
 
-    def run_change(
-        self, change: Callable[..., T], *arguments: object
-    ) -> tuple[T, KeyTransaction | TransactionCore | None]:
-        """Runs a change outside a transaction. Returns its result, and if it has written, what commit() must get."""
-        session = self.session
-        assert session is not None
-        session.commits = deferred = _DeferredCommit()
-        try:
-            return change(*arguments), deferred.transaction
-        finally:
-            session.commits = None
-
-    def commit(self, transaction: KeyTransaction | TransactionCore) -> bool:
-        """Begins the commit of a request's own transaction; the line gets its outcome. Returns False if that would have
-        to wait, and has rolled the transaction back."""
+    def commit_change(self, transaction: KeyTransaction | TransactionCore) -> bool:
+        """Begins the commit of the transaction that run_change() has given; the line gets its outcome. Returns False if
+        that would have to wait, and has rolled the transaction back."""
         if isinstance(transaction, KeyTransaction):  # its locks last until the disk has it
             if (position := log_commit(transaction.core)) is not None:
                 self._server.changes.begun.append((position, partial(self._end_soon, transaction)))
@@ -222,13 +201,14 @@ class Dispatcher:
 
     # ---------------------------------------------------------------- the session's own transaction
 
-    def begin(self, start: Callable[[], T]) -> T:
-        """Returns start(), which begins it. Raises Overloaded if there are too many."""
+    def begin(self, start: Callable[[], object] | None = None) -> None:
+        """Begins it by `start`, or else with the session's defaults. Raises Overloaded if there are too many."""
+        assert self.session is not None
         self._client.set_in_transaction(True)
         try:
-            return start()
+            (start or self.session.begin)()
         except BaseException:
-            if self.session is not None and self.session.transaction_state.is_owned:
+            if self.session.transaction_state.is_owned:
                 self.session.rollback()
             self._client.set_in_transaction(False)
             raise
@@ -239,19 +219,39 @@ class Dispatcher:
             return None
         transaction = rows.transaction
         is_brief = transaction.core.write_count <= WRITES_MAX and transaction.holder.ends_without_request
-        return transaction if is_brief and session.ends_at_once else None
+        return transaction if is_brief and session.ends_at_once and not session.transaction_state.after_commit else None
 
-    def end(self, is_committed: bool) -> None:
+    def rollback(self) -> bool:
+        """False: it needs a thread, and nothing has happened."""
+        if may_end := self.ending() is not None:
+            self._end(False)
+        return may_end
+
+    def commit(self, done: Callable[[], object], end: Callable[[bool], object] | None = None) -> bool:
+        """Commits it, or begins to: it then keeps its locks, and the line awaits the outcome with `done`. `end` ends a
+        transaction that is not the session's to end, and is told whether it is committed. False as for rollback()."""
+        if (transaction := self.ending()) is None:
+            return False
+        if not transaction.core.write_count:
+            (end or self._end)(True)
+        elif self._begin_commit(transaction, end or self._end):
+            self._line.await_commit(done)
+        else:
+            return False
+        return True
+
+    def _end(self, is_committed: bool) -> None:
         """Undoes what is not committed, and releases the locks."""
         assert self.session is not None
         self.session.rollback(counts_as="commit" if is_committed else "rollback")
         self._client.set_in_transaction(False)
 
-    def commit_open(self, core: TransactionCore, end: Callable[[bool], object]) -> bool:
-        """Does what commit() does for the transaction of ending(). It keeps its locks until there is an outcome, and
-        `end` is called in place of end() then. Returns False if it has done nothing."""
+    def _begin_commit(self, transaction: KeyTransaction, end: Callable[[bool], object]) -> bool:
         if self.waiting is not None and not self._has_grant:  # the loop has handed over the commits of this round
             return False
+        if not self._line.prepare_commit(transaction):
+            return False
+        core = transaction.core
         if (position := log_commit(core)) is not None:
             self._committing = core, end
             self._server.changes.begun.append((position, self._note_open))
@@ -266,7 +266,7 @@ class Dispatcher:
         self._server.soon(partial(self.end_open, error))
 
     def end_open(self, error: Exception | None) -> None:
-        """Ends the transaction of commit_open(), if there is one, and has the line answer."""
+        """Ends the transaction of commit(), if there is one, and has the line answer."""
         if (committing := self._committing) is None:
             return
         self._committing = None

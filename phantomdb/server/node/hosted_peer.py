@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     import socket
 
     from phantomdb.core.storage.term import Term
+    from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.query.frontends import interfaces
     from phantomdb.query.frontends.interfaces import HostedFrontend
     from phantomdb.server.admission.client import Origin
@@ -164,6 +165,9 @@ class HostedPeer(WirePeer):
         with self._mutex:
             self._received[:0] = request
         self._start_work()
+
+    def prepare_commit(self, transaction: KeyTransaction) -> bool:
+        return True
 
     def note_outcome(self, error: Exception | None) -> None:
         self._server.soon(partial(self.answer_commit, error))

@@ -18,6 +18,7 @@ from phantomdb.query.monitoring.reports import of_all_nodes
 from phantomdb.query.roles import Role
 from phantomdb.query.state.partial_commits import note_partial_commit
 from phantomdb.query.support.cancellation import Cancellation
+from phantomdb.server._ext import run_change
 from phantomdb.server.admission.authentication import LOCAL
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.admission.local import require_admins_name
@@ -57,6 +58,7 @@ class NodeHost:
     ) -> None:
         self._binding = binding  # of its TLS connection, or empty
         self._server, self._client, self._line, self._dispatcher, self._tls = server, client, line, dispatcher, tls
+        self.begin, self.commit, self.rollback = dispatcher.begin, dispatcher.commit, dispatcher.rollback
         self.is_exposed = client.origin.is_remote and tls.cipher is None
         self.file_bytes_max = server.admission.options.file_bytes_max
         self._keys, self._is_replica = server.admission.keys, server.database.store.replica is not None
@@ -264,30 +266,10 @@ class NodeHost:
             return False
         return after_waiting or not self._is_replica or self._dispatcher.is_current()
 
-    def begin(self, start: Callable[[], object] | None = None) -> None:
-        self._dispatcher.begin(start or self.session.begin)
-
-    def rollback(self) -> bool:
-        if may_end := self._dispatcher.ending() is not None:
-            self._dispatcher.end(False)
-        return may_end
-
-    def commit(self, done: Callable[[], object]) -> bool:
-        dispatcher = self._dispatcher
-        if (transaction := dispatcher.ending()) is None:
-            return False
-        if not transaction.core.write_count:
-            dispatcher.end(True)
-        elif dispatcher.commit_open(transaction.core, dispatcher.end):
-            self._line.await_commit(done)
-        else:
-            return False
-        return True
-
     def commit_after(self, change: Callable[[], T | None], done: Callable[[], object]) -> T | None:
-        result, transaction = self._dispatcher.run_change(change)
+        result, transaction = run_change(self.session, change, ())
         if transaction is not None:
-            if not self._dispatcher.commit(transaction):
+            if not self._dispatcher.commit_change(transaction):
                 return None
             self._line.await_commit(done)
         return result

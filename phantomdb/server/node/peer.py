@@ -17,7 +17,7 @@ from phantomdb.protocol.answers import MESSAGE_BYTES_MAX, Failure, Message, Wire
 from phantomdb.protocol.errors import NotSendable, described
 from phantomdb.protocol.values import codec, packed, unpacked
 from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS
-from phantomdb.server._ext import STRANGER_BYTES_MAX, UNREAD_BYTES, FastAnswers, Sender
+from phantomdb.server._ext import STRANGER_BYTES_MAX, UNREAD_BYTES, FastAnswers, PeerFields
 from phantomdb.server.admission.client import Client
 from phantomdb.server.node import gate, unreadable
 from phantomdb.server.node.call_jobs import job_for
@@ -39,7 +39,7 @@ WAITING_MAX = 10_000  # calls that a client may send without waiting for answers
 WAITING_BYTES = 64 << 20  # of such calls; beyond it reading pauses until half of them have run
 
 
-class Peer(Sender):
+class Peer(PeerFields):
     """Methods are for the loop's thread unless they say otherwise."""
 
     def __init__(self, server: ServerState, connection: socket.socket, origin: Origin) -> None:
@@ -47,7 +47,6 @@ class Peer(Sender):
         self.client = Client(server.admission, server.admission.programs, "phantomdb", origin, self.hang_up)
         self._frames = Frames(STRANGER_BYTES_MAX)
         self.message_bytes_max = STRANGER_BYTES_MAX
-        self._oversized: unreadable.Oversized | None = None  # the message that is being skipped
         self._is_greeted = False
         self._heartbeats = Heartbeats(server, self, self._frames)
         # The mutex guards what is below, too.
@@ -63,11 +62,12 @@ class Peer(Sender):
             server.admission.keys,
             (*AT_ONCE_ERRORS, NotSendable),
             _failure,
+            self._commit_change,
         )
         self.dispatcher = Dispatcher(server, self, self.client)
         self.fast.is_current = None if server.database.store.replica is None else self.dispatcher.is_current
-        self._committing: Message = []  # the call whose commit has begun inline, and its answer
-        self._held: Wire = ()
+        self._held: Wire = ()  # the answer to the call whose commit has begun inline
+        self._after_commit: Callable[[], object] | None = None  # see await_commit()
         self._handshake: curve.Server | None = None  # of an encrypted connection
         self._channel: curve.Channel | None = None
         self._sealing = threading.Lock()  # messages must be sent in the order they were sealed
@@ -80,17 +80,6 @@ class Peer(Sender):
         self.send_bytes(frames.greeting(is_server=True)[: frames.VERSION_BYTES])  # ZeroMQ's own library waits for it
 
     # ---------------------------------------------------------------- reading
-
-    def read(self) -> bool:
-        """Reads from the socket, and answers fast calls at once."""
-        count = self.fast.serve() if self._oversized is None else -1
-        if count is None:
-            return True
-        if count < 0:
-            return super().read()
-        if count:
-            self.receive(b"")
-        return count > 0
 
     def receive(self, data: bytes) -> None:
         """Takes bytes of the client. After CorruptionError or LimitExceeded the connection must be closed."""
@@ -161,7 +150,7 @@ class Peer(Sender):
     def _waits_inline(self, call: Message, body: bytes) -> bool:
         """Lets a call wait for a row or a grant instead of taking a thread; returns whether it does."""
         with self._mutex:
-            if not (self.fast.may_answer and self.calls.fast.is_brief(call) and self.dispatcher.wait(body)):
+            if not (self.fast.may_answer and self.calls.is_brief(call) and self.dispatcher.wait(body)):
                 return False
             self.fast.is_busy = True
             self._begin(call)
@@ -303,7 +292,7 @@ class Peer(Sender):
     # ---------------------------------------------------------------- the Line of dispatcher.py
 
     def is_brief(self, request: bytes) -> bool:
-        return self.calls.fast.is_brief(_call_of(request))
+        return self.calls.is_brief(_call_of(request))
 
     def run_inline(self, request: bytes) -> bool:
         with self._mutex:
@@ -316,43 +305,44 @@ class Peer(Sender):
     def run_in_thread(self, request: bytes) -> None:
         self._start(_call_of(request))
 
-    def commit(self, call: Message, transaction: KeyTransaction | TransactionCore, answer: Wire) -> bool:
-        """Begins the commit of an inline call, with its receipt. False: it is rolled back. The caller holds the
-        mutex."""
+    def _commit_change(self, transaction: KeyTransaction | TransactionCore) -> bool:
+        """Begins the commit of an inline call's own transaction, with its receipt. False: it is rolled back."""
+        fast = self.fast
+        answer = self._held = fast.held.wire()
         try:
             if (receipts := self.calls.receipts) is not None:
-                receipts.add(call[0], transaction, answer)
+                receipts.add(fast.call[0], transaction, answer)
         except BaseException:
             transaction.rollback()
             raise
-        if not self.dispatcher.commit(transaction):
+        if has_begun := self.dispatcher.commit_change(transaction):
+            fast.is_busy = fast.awaits_commit = True
+        return has_begun
+
+    def prepare_commit(self, transaction: KeyTransaction) -> bool:
+        if not self.calls.is_local:
             return False
-        self._committing, self._held = call, answer
-        self.fast.is_ready, self.fast.is_busy = False, True
+        if (receipts := self.calls.receipts) is not None:  # no answer: a client asks for the outcome of a commit
+            receipts.add(self.fast.call[0], transaction, None)
         return True
 
-    def commit_open(self, call: Message, core: TransactionCore, end: Callable[[bool], Wire]) -> bool:
-        """Does what commit() does for the session's transaction, which `end` ends. False: nothing has happened."""
-
-        def answer_after(is_committed: bool) -> None:
-            self._held = end(is_committed)
-
-        if not self.dispatcher.commit_open(core, answer_after):
-            return False
-        self._committing = call
-        self.fast.is_ready, self.fast.is_busy = False, True
-        return True
+    def await_commit(self, done: Callable[[], object]) -> None:
+        """The caller holds the mutex."""
+        self._after_commit, self.fast.is_busy, self.fast.awaits_commit = done, True, True
 
     def answer_commit(self, error: Exception | None) -> None:
+        fast, number, done, self._after_commit = self.fast, self.fast.call[0], self._after_commit, None
         try:
+            if done is not None:
+                done()
+                self._held = fast.held.wire()
             if error is None:
-                if not self.fast.finish(self._committing[0], self._held):
-                    self._finish(self._message([self._committing[0], *self._held]))
+                if not fast.finish(number, self._held):
+                    self._finish(self._message([number, *self._held]))
                 return
-            store = self._server.database.store
-            if isinstance(error, CommitUnknown) and self.calls.receipts and (store.is_sharded or store.term.is_remote):
+            if isinstance(error, CommitUnknown) and self.calls.receipts and not self.calls.is_local:
                 self.calls.end_unless_it_holds_state()
-            self._finish(self._message([self._committing[0], *self.calls.failed(error)]))
+            self._finish(self._message([number, *self.calls.failed(error)]))
         except Exception:  # noqa: BLE001 - as in NodeServer: keep serving the others
             self.hang_up()
 
@@ -360,8 +350,8 @@ class Peer(Sender):
 
     def commit_again(self) -> None:
         with self._mutex:
-            self._begin(self._committing)
-        self._server.submit(self._work, self._committing)
+            self._begin(self.fast.call)
+        self._server.submit(self._work, self.fast.call)
 
     # ---------------------------------------------------------------- answers
 
@@ -371,7 +361,7 @@ class Peer(Sender):
         with self._sealing, self._mutex:
             is_last = not self._waiting or self._is_gone
             if is_last:
-                is_gone, fast.is_busy, fast.is_ready = self._is_gone, False, True
+                is_gone, fast.is_busy = self._is_gone, False
             self._put(self._framed(message))
             if not is_last:
                 call = self._next()

@@ -22,7 +22,7 @@ receipt in the root.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -116,6 +116,11 @@ class Receipts:
         """The highest number that has a receipt, or -1."""
         return max(self._answers, default=-1)
 
+    @property
+    def numbers(self) -> Container[int]:
+        """Those of which has() is true, now and later."""
+        return self._answers
+
     def has(self, number: object) -> bool:
         """Whether an earlier connection has made this call."""
         return type(number) is int and number in self._answers
@@ -129,7 +134,7 @@ class Receipts:
         """Whether this call, which has just run, has ended a transaction with writes before its own end."""
         return number == self._number and self._is_split
 
-    def add(self, number: int, transaction: KeyTransaction | TransactionCore, answer: Wire) -> None:
+    def add(self, number: int, transaction: KeyTransaction | TransactionCore, answer: Wire | None) -> None:
         """Adds the receipt of a call that has run inline, and whose caller commits. Raises NotLeader."""
         self._number, self._is_split = number, False
         self._write(transaction, answer)

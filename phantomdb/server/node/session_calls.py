@@ -1,9 +1,11 @@
-"""A connection's session and its transaction, which both the general path (calls.py) and the fast path use."""
+"""A connection's session, and the calls that begin and end its transactions: the base of calls.py."""
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
+from phantomdb.core._ext.support import WouldBlock, is_inline, require_thread
 from phantomdb.core.errors import InvalidArgument, LimitExceeded, SnapshotTooOld, TransactionClosed, TransactionLost
 from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
@@ -21,6 +23,7 @@ if TYPE_CHECKING:
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.state.transaction_state import Savepoint
     from phantomdb.server.admission.client import Client
+    from phantomdb.server.node.dispatcher import Dispatcher
     from phantomdb.server.node.receipts import Receipts
 
 COLLECTIONS_MAX = 1000  # cached by one connection
@@ -34,13 +37,13 @@ _HOLDS_AFTER_END, _HOLDS_AFTER_COMMIT = State.HOLDS_AFTER_END.value, State.HOLDS
 class SessionCalls(FileCalls):
     """The state of one connection's session, and the calls that begin and end its transactions."""
 
-    def __init__(self, database: Database, client: Client) -> None:
+    def __init__(self, database: Database, client: Client, dispatcher: Dispatcher) -> None:
         super().__init__()
-        self.database, self.client = database, client
+        self.database, self.client, self._dispatcher = database, client, dispatcher
         self._session: Session | None = None
         self._inner: Session | None = None  # of the last transaction
-        # The fast path leaves nothing in a session but sequence values, so the next transaction may have the same one.
-        self._is_inner_used = False  # by the general path
+        # An inline call leaves nothing in a session but sequence values, so the next transaction may have the same one.
+        self._is_inner_used = False  # by a call in a thread
         self._has_defined = False  # the last transaction has changed the catalog; its next attempt holds, as in run()
         self._savepoints: list[Savepoint] = []  # of that one, by their marks from 1
         self.sql: Any = None
@@ -48,7 +51,6 @@ class SessionCalls(FileCalls):
         self._lost: Transaction | None = None  # the last one that lose_transaction() has ended
         self.collections: Bounded[str, Any] = Bounded(COLLECTIONS_MAX)  # for use outside transactions
         self._interruption = Cancellation()  # of the call that runs
-        self.generation_checked = 0  # of the keys, at the last check of its key
         self.receipts: Receipts | None = None
 
     @property
@@ -62,6 +64,15 @@ class SessionCalls(FileCalls):
     def inner(self) -> Session | None:
         """The session of the transaction that the call "begin" has started."""
         return None if self.transaction is None else self._inner
+
+    @property
+    def is_local(self) -> bool:
+        """Whether a transaction needs no other node, but for the majority of its commit."""
+        store = self.database.store
+        return not (store.is_sharded or store.term.is_remote)
+
+    def after_call(self) -> None:
+        """Called between two calls, unless the first has run inline and has left the session as it was."""
 
     @property
     def state(self) -> int:
@@ -153,6 +164,9 @@ class SessionCalls(FileCalls):
         change what it has read until it ends. A reader, or a role of the catalog, gets neither: it must hold up no
         one. `snapshot` is that which the transaction has had at another node."""
         session = self.session
+        # At a follower its snapshot needs a timestamp grant, since it lasts.
+        if turn is not None or holds or snapshot or session.in_transaction or self.database.store.term.is_remote:
+            require_thread()
         holds, self._has_defined = holds or (turn is not None and self._has_defined), False
         if not session.identity.may_write or isinstance(session.identity.role, str):
             turn, holds = None, False
@@ -193,13 +207,29 @@ class SessionCalls(FileCalls):
         return Done(transaction.core.snapshot_timestamp)
 
     def call_commit(self) -> Done:
-        transaction, self.transaction = self._open(), None
-        self._has_defined = transaction._has_definitions()
+        transaction, answer = self._open(), Done()
+        if is_inline() and transaction.core.write_count:  # the loop does not wait for the disk
+            if not self._dispatcher.commit(self.after_call, partial(self._end_commit, answer)):
+                raise WouldBlock
+            return answer
+        self._require_brief_end()
+        self.transaction, self._has_defined = None, transaction._has_definitions()
         if self.receipts is not None and transaction.core.write_count:
             self.receipts.take(transaction, is_all=False)
-        return Done(transaction.commit())
+        answer.value = transaction.commit()
+        return answer
+
+    def _end_commit(self, answer: Done, is_committed: bool) -> None:
+        transaction, self.transaction, self._has_defined = self._open(), None, False
+        transaction._release(is_committed)
+        answer.value = transaction.commit_timestamp
+
+    def _require_brief_end(self) -> None:
+        if is_inline() and self._dispatcher.ending() is None:
+            raise WouldBlock
 
     def call_rollback(self) -> Done:
+        self._require_brief_end()
         transaction, self.transaction = self.transaction, None
         if transaction is not None:
             self._has_defined = transaction._has_definitions()

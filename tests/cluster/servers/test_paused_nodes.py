@@ -87,7 +87,7 @@ def test_a_confirmed_read_takes_no_thread(tmp_path: Path) -> None:
     with (
         cluster(tmp_path) as (leader, *_),
         phantomdb.connect(f"phantomdb://{leader.address}") as db,
-        mock.patch.object(Calls, "call_run", autospec=True, side_effect=Calls.call_run) as general_path,
+        mock.patch.object(Calls, "run", autospec=True, side_effect=Calls.run) as general_path,
     ):
         for _ in range(100):
             assert db.sql(READ, [1]).fetchall() == [("old",)]

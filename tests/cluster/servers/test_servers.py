@@ -229,7 +229,7 @@ def test_puts_take_the_fast_path_of_a_leader(nodes: list[Nearby]) -> None:
         eventually(partial(ask, nodes_at(nodes[0].address), "transfer", leader))
     with (
         phantomdb.connect(f"phantomdb://{nodes[0].address}") as db,
-        mock.patch.object(Calls, "call_kv", autospec=True, side_effect=Calls.call_kv) as general_path,
+        mock.patch.object(Calls, "run", autospec=True, side_effect=Calls.run) as general_path,
     ):
         for number in range(100):
             db.kv.put(b"%d" % number, b"value")

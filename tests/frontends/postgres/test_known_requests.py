@@ -11,7 +11,7 @@ import psycopg
 import pytest
 
 import phantomdb
-from phantomdb.frontends.postgres.fast_calls import SCOPES_MAX
+from phantomdb.frontends.sql.known_statements import SCOPES_MAX
 from phantomdb.query.arrow.results import ArrowRows
 from phantomdb.server.admission.admission import Admission
 from tests.support.postgresql.wire import FLUSH, SYNC, Wire, bind, close, describe, execute, parse, query, served

@@ -13,10 +13,10 @@ import pytest
 import zmq
 
 import phantomdb
+from phantomdb.frontends.sql.known_statements import KnownStatements
 from phantomdb.protocol.link import Link
-from phantomdb.server.node import statements
+from phantomdb.server import _ext
 from phantomdb.server.node.calls import Calls
-from phantomdb.server.node.fast_calls import FastCalls
 from tests.support.server.relays import Served
 from tests.support.spies import calls_of
 
@@ -72,7 +72,7 @@ def test_a_known_text_takes_no_thread_and_gets_the_answer_of_one(
         return [call("sql", *arguments) for number in numbers for arguments in USES[use](number)]
 
     with monkeypatch.context() as patch:
-        patch.setattr(FastCalls, "learn", lambda *_: None)
+        patch.setattr(KnownStatements, "learn", lambda *_: None)
         expected = answers(log_in(), range(1, 9))
     call = log_in()
     got, in_threads = answers(call, range(1, 4)), calls_of(monkeypatch, Calls, "run")
@@ -114,7 +114,7 @@ def test_texts_that_only_look_known_get_their_own_answers(
     texts += [["SELECT :a AS value", given] for given in ({"a": 1}, {"a": 2}, {"b": 1}, [1], {"a": "x"}, {}, None)] * 2
     call = log_in()
     got = [call("sql", *text) for text in texts]
-    monkeypatch.setattr(FastCalls, "learn", lambda *_: None)
+    monkeypatch.setattr(KnownStatements, "learn", lambda *_: None)
     call = log_in()
     assert got == [call("sql", *text) for text in texts]
 
@@ -150,7 +150,7 @@ def test_a_text_is_not_kept_from_another_scope_among_pipelined_calls() -> None:
 def test_a_number_that_was_given_without_a_thread_runs_its_text(
     log_in: Callable[..., Call], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(statements, "TEXTS_MAX", 6)
+    monkeypatch.setattr(_ext, "NUMBERED_TEXTS_MAX", 6)
     call = log_in()
     numbers = [call("sql", f"SELECT name FROM ware WHERE id = {number}")[9] for number in range(1, 8)]
     assert numbers == [1, 2, 3, 4, 5, None, None]
@@ -188,11 +188,12 @@ def test_a_commit_without_a_thread_has_its_timestamp_its_receipt_and_its_conflic
         db.sql(SCHEMA)
         counts = "SELECT xact_rollback FROM pg_stat_database WHERE datname = 'main'"
         call, rollbacks = log_in(served, session=bytes(16), one_session=True), db.sql(counts).scalar()
-        in_threads = calls_of(monkeypatch, Calls, "call_commit")
+        in_threads = calls_of(monkeypatch, Calls, "run")
         call("begin")
         call("sql", "UPDATE ware SET n = n + 1 WHERE id = 1")
         _, timestamp = call("commit", number=100)
-        assert timestamp == db.timestamp and not in_threads and db.sql(counts).scalar() == rollbacks
+        assert timestamp == db.timestamp and "commit" not in [one[1] for one in in_threads]
+        assert db.sql(counts).scalar() == rollbacks
         assert call("outcome", bytes(16), 100) == ["done", timestamp]
         call("begin")
         call("sql", "UPDATE ware SET n = (SELECT n FROM ware WHERE id = 1) WHERE id = 2")

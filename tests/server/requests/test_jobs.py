@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from phantomdb.server.node.fast_calls import FastCalls
+from phantomdb.frontends.sql.known_statements import KnownStatements
 from phantomdb.server.requests import serial
 from tests.support.server.gated import GatedDisk
 from tests.support.server.protocols import Http, Lines, Mongo, Node, Postgres, all_protocols, code_of
@@ -37,7 +37,7 @@ CHANGES = {"sql": lambda client: by_sql(client, TAKE), "documents": by_documents
 def shop(tmp_path, monkeypatch):
     """A job that failed to step aside would hold up its loop until the test fails."""
     monkeypatch.setattr(serial, "STALL_S", PATIENCE_S)
-    monkeypatch.setattr(FastCalls, "learn", lambda *_: None)  # a known statement would run inline
+    monkeypatch.setattr(KnownStatements, "learn", lambda *_: None)  # a known statement would run inline
     disk = GatedDisk()
     with all_protocols(tmp_path, disk=disk) as server, ThreadPoolExecutor(CROWD) as pool:
         server.db.sql("CREATE TABLE stock (id integer PRIMARY KEY, n integer); INSERT INTO stock VALUES (1, 100)")
