@@ -5,7 +5,9 @@
 
 from __future__ import annotations
 
-from functools import cache
+import sys
+from functools import lru_cache
+from importlib import import_module
 from typing import Any
 
 from phantomdb.core import errors
@@ -156,7 +158,9 @@ def error_of(message: dict[str, Any]) -> Exception:
         return _PYTHON.get(code.removeprefix("python."), ValueError)(text)
     if code.startswith("pymongo."):
         return _of_pymongo(code.removeprefix("pymongo."), text, message.get("details"))
-    kind = _classes().get(code, PhantomError)
+    if "number" in message:
+        import_module("phantomdb.frontends.document.errors")
+    kind = _classes(len(sys.modules)).get(code, PhantomError)
     new: Any = OSError.__new__ if issubclass(kind, OSError) else Exception.__new__  # MemoryError's refuses subclasses
     error: PhantomError = new(kind)
     if kind is PhantomError:  # a code of a newer server
@@ -192,9 +196,9 @@ def _of_pymongo(name: str, text: str, details: Any) -> Exception:
     return kind(text) if isinstance(kind, type) and issubclass(kind, Exception) else PhantomError(text)
 
 
-@cache
-def _classes() -> dict[str, type[PhantomError]]:
-    """All of our errors, by code."""
+@lru_cache(maxsize=1)
+def _classes(_module_count: int) -> dict[str, type[PhantomError]]:
+    """All of our errors, by code. A module that is imported later may add some."""
 
     by_code: dict[str, type[PhantomError]] = {}
     waiting = [PhantomError]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 from contextlib import closing
 from typing import Any
 
@@ -79,3 +81,19 @@ def test_connect_raises_the_same_error_as_open(served: Served, text: str) -> Non
             connection.execute(text)
     assert raised[0] == raised[1] and translated.value.sqlstate == raised[0][1]["sqlstate"]
     assert translated.value.diag.message_hint == raised[0][1]["hint"]
+
+
+@pytest.mark.slow
+def test_an_error_of_documents_has_its_class_after_an_error_of_sql(served: Served) -> None:
+    program = f"""
+import contextlib, phantomdb
+with phantomdb.connect({served.url!r}) as db:
+    with contextlib.suppress(phantomdb.PhantomError):
+        db.sql("SELECT 1 / 0")
+    db["note"].insert_one({{"_id": 1, "name": "ann"}})
+    try:
+        db["note"].update_one({{"_id": 1}}, {{"$inc": {{"name": 1}}}})
+    except phantomdb.PhantomError as error:
+        print(error.code)
+"""
+    assert subprocess.check_output([sys.executable, "-c", program], text=True) == "14\n"
