@@ -196,10 +196,10 @@ class _RowParts:
     def __init__(self) -> None:
         self._changes: list[RowChange] = []
 
-    def add(self, item: list[Any]) -> RowBatch | None:
+    def add(self, item: list[object]) -> RowBatch | None:
         """Returns the batch once it is whole."""
-        timestamp, tables, changes, *has_more = item
-        self._changes += _row_changes_of(tables, changes)
+        timestamp, changes, has_more = _row_part_of(item)
+        self._changes += changes
         if has_more:
             return None
         batch, self._changes = RowBatch(timestamp, tuple(self._changes)), []
@@ -398,8 +398,9 @@ def live_update_of(message: list[Any]) -> LiveUpdate:
     )
 
 
-def _row_changes_of(tables: list[Any], changes: list[Any]) -> Iterator[RowChange]:
-    """The tables of the changes have only their id, name and columns."""
+def _row_part_of(message: list[Any]) -> tuple[int, Iterator[RowChange], bool]:
+    """The timestamp, the changes, and whether the batch has more. Tables have only their id, name and columns."""
+    timestamp, tables, changes, *has_more = message
     by_id = {
         number: SimpleNamespace(
             id=number,
@@ -416,4 +417,5 @@ def _row_changes_of(tables: list[Any], changes: list[Any]) -> Iterator[RowChange
         for table, key, old, new in changes
     )
     keys = {-number: [column.type for column in entry.columns] for number, entry in by_id.items() if number < 0}
-    return in_form(as_documents, python_rows_of_documents, lambda table: keys.get(table.id, ()))
+    in_python = in_form(as_documents, python_rows_of_documents, lambda table: keys.get(table.id, ()))
+    return timestamp, in_python, bool(has_more)

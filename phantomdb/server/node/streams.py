@@ -21,12 +21,15 @@ from phantomdb.query.values.outputs import document_rows, python_rows_of_documen
 
 if TYPE_CHECKING:
     from phantomdb.embedded.database import Database
+    from phantomdb.query.catalog.objects import Table
     from phantomdb.query.consumers.batches import ConsumerBatch
     from phantomdb.query.live.queries import LiveUpdate
     from phantomdb.query.notifications.messages import Notification
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.tables.changes import RowBatch
     from phantomdb.query.tables.subscription import Subscription
+
+    _Fields = tuple[Table, object, object, object]  # of a RowChange
 
 LOOK_S = 1.0  # how soon a watch notices that it was closed
 NOTIFIED_BYTES = 1 << 20  # in one item, roughly
@@ -76,7 +79,7 @@ class _RowItems:
 
     def __init__(self, batches: Subscription[RowBatch] | Subscription[ConsumerBatch[Any]], takes_parts: bool) -> None:
         self._batches, self._takes_parts = batches, takes_parts
-        self._parts: Iterator[list[Any]] = iter(())
+        self._parts: Iterator[list[_Fields]] = iter(())
         self._timestamp = self._left = 0  # of the present batch, and the number of its changes that were not sent
 
     def stream(self, database: Database, position_at: Callable[[int], object] | None) -> Stream:
@@ -218,7 +221,7 @@ def _live_update(update: LiveUpdate) -> list[object]:
     return [update.timestamp, update.rows, [list(step) for step in update.steps], update.size]
 
 
-def _row_batch(timestamp: int, of_rows: Sequence[tuple[Any, ...]]) -> list[object]:
+def _row_batch(timestamp: int, of_rows: Sequence[_Fields]) -> list[object]:
     """A table comes with the columns that some row of the batch shows. Beside a key alone, the others are nil.
     A key that the client must convert has its types in an entry of its own, under the negated id."""
     tables = {change[0].id: change[0] for change in of_rows}
