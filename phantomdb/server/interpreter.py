@@ -6,8 +6,10 @@
 from __future__ import annotations
 
 import asyncio
+import ctypes
 import gc
 import os
+import sys
 import threading
 from collections.abc import Callable
 from contextvars import Context
@@ -23,6 +25,8 @@ GARBAGE_THRESHOLDS = 10_000, 5, 5
 SUBSCRIBED_THRESHOLDS = 2_500, 5, 2**31 - 1
 SUBSCRIPTION_BLOCKS = 1000  # of Python's allocator; a subscription with its WebSocket and ten rows has about 600
 HEAP_LOOK_S = 1.0  # between two counts of the blocks
+SMALL_BUDGET_BYTES, MAPPED_BYTES = 1 << 30, 1 << 20
+M_MMAP_THRESHOLD = -3  # of glibc's mallopt()
 
 # Switch intervals
 STEP_S = 0.0001  # for each statement that runs
@@ -124,6 +128,13 @@ def tune_allocator() -> None:
     os.environ.setdefault("ARROW_DEFAULT_MEMORY_POOL", "system")
     if not wraps_allocators():  # else budgets would not see the arenas
         manage_arenas()
+
+
+def tune_for_budget(memory_bytes: int) -> None:
+    """Under a small budget, large blocks go back to the system when they are freed, at the cost of page faults. glibc
+    would keep them in the arena of each thread, which a crowd of clients turns into hundreds of megabytes."""
+    if memory_bytes <= SMALL_BUDGET_BYTES and sys.platform == "linux" and hasattr(libc := ctypes.CDLL(None), "mallopt"):
+        libc.mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES)
 
 
 def tune_for_serving() -> None:

@@ -17,6 +17,7 @@ from pathlib import Path
 from phantomdb.core.errors import FileAlreadyExists, InvalidArgument, PhantomError, StorageError
 from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.store import Store
+from phantomdb.core.support import machine
 from phantomdb.embedded.database import Database
 from phantomdb.protocol.sockets import SOCKET_NAME
 from phantomdb.query.plugins import frontend
@@ -29,7 +30,7 @@ from phantomdb.server.certificates import renewing, tls_context
 from phantomdb.server.cluster.database_host import Addresses, DatabaseHost
 from phantomdb.server.connections import http_config
 from phantomdb.server.ending import GRACE_S, Ending, Server
-from phantomdb.server.interpreter import tune_for_serving
+from phantomdb.server.interpreter import tune_for_budget, tune_for_serving
 from phantomdb.server.listening import listen, reserve, take_all_files
 from phantomdb.server.options import ServerOptions
 from phantomdb.server.parts import application
@@ -79,6 +80,7 @@ def serve(
     own_app = None if app_name is None else load_app(app_name)
     tls = tls_context(certificate, certificate_key)
     tune_for_serving()
+    tune_for_budget((database_options or Options()).memory_bytes or machine.memory_bytes())
     ending = Ending(options.shutdown_timeout_s + GRACE_S)
     take_all_files()
     if log_level is not None:
