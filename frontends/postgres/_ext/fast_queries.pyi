@@ -1,7 +1,6 @@
 """Cached statements, from the client's bytes to those of the answer."""
 
 from collections.abc import Callable
-from typing import Any
 
 from phantomdb.frontends.postgres.bookkeeping import Bookkeeping
 from phantomdb.frontends.postgres.portals import Portal, Prepared
@@ -54,7 +53,7 @@ class FastQueries:
         self,
         sql: Statements,
         cache: KnownStatements,
-        portals: dict[str, Any],
+        portals: dict[str, Portal],
         prepared_class: type,
         commit_after: Callable[[Callable[[], Result | None]], Result | None],
         send_part: Callable[[bytearray], None],
