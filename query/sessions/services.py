@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from contextlib import suppress
 from functools import partial
-from hashlib import blake2b
 from math import inf
 
 from msgspec import Struct
@@ -149,6 +148,8 @@ class SessionSequences(Struct, eq=False):
 
 def own_lock(purpose: bytes, name: str) -> tuple[int]:
     """The numbers of an advisory lock of the database's own. It is beyond `bigint`, so no statement can take it."""
+    from hashlib import blake2b  # slow to import, and most programs need no such lock
+
     return (int.from_bytes(blake2b(name.encode(), digest_size=8, person=purpose).digest()) | 1 << 63,)
 
 
