@@ -11,6 +11,7 @@ from starlette.requests import HTTPConnection
 import phantomdb
 from phantomdb import App, Context, Identity
 from phantomdb.errors import InvalidDefinition
+from phantomdb.server.routes.declared import Traits
 from phantomdb.server.users.login import Login
 from tests.support.graphql import codes_of, data_of
 
@@ -95,5 +96,6 @@ def test_a_login_hook_under_a_decorator_is_awaited() -> None:
         return Identity("member")
 
     login = Login(app.login, lambda function: function(None), lambda statement: None, 30)
-    assert asyncio.run(login.caller({"type": "http", "path": "/graphql"}, "127.0.0.1")).role == "member"
+    scope = {"type": "http", "path": "/graphql", "state": {"traits": Traits(admits_users=True)}}
+    assert asyncio.run(login.caller(scope, "127.0.0.1")).role == "member"
     login.close()

@@ -224,9 +224,10 @@ class Server:
             SimpleNamespace(generation=0),
             (GiveUp,),
             lambda error: ("error", type(error).__name__),
+            lambda _transaction: False,
         )
-        self.quick.calls["run"] = self.run, 2, 2
-        self.quick.is_ready = True
+        self.quick.calls["run"] = self.run, [(2, [None, None])]
+        self.quick.is_ready, self.quick.session = True, SimpleNamespace()
 
     def __enter__(self) -> Server:
         return self
@@ -235,15 +236,15 @@ class Server:
         self.client.close()
         self.connection.close()
 
-    def run(self, _number: int, statement: object, parameters: Any) -> Any:
+    def run(self, statement: object, parameters: Any) -> Any:
         self.calls += 1
         if parameters == ["fail"]:
             raise GiveUp
         if parameters == ["typo"]:
             raise TypeError("a fault")
         if statement != 3 or type(parameters) is not list or parameters == ["other"]:
-            return None
-        return Rows(None, None, [(object(),) if parameters == ["odd"] else tuple(parameters)], "SELECT", 1).wire()
+            raise GiveUp
+        return Rows(None, None, [(object(),) if parameters == ["odd"] else tuple(parameters)], "SELECT", 1)
 
     def serve(self, data: bytes) -> Any:
         self.client.sendall(data)
@@ -256,9 +257,11 @@ def answer_of(received: Frames, connection: socket.socket, number: int) -> list[
     return answer
 
 
-def test_a_fault_of_the_fast_path_is_raised() -> None:
-    with Server() as server, pytest.raises(TypeError, match="a fault"):
-        server.serve(frames.message(packed([1, "run", 3, ["typo"]])))
+def test_a_fault_within_a_transaction_is_raised_since_nothing_has_undone_the_call() -> None:
+    with Server() as server:
+        server.quick.is_inside = True
+        with pytest.raises(TypeError, match="a fault"):
+            server.serve(frames.message(packed([1, "run", 3, ["typo"]])))
 
 
 def test_a_call_whose_answer_cannot_be_sent_gets_an_error_and_does_not_run_again() -> None:
@@ -299,6 +302,7 @@ def test_known_statements_are_answered_in_their_order() -> None:
         [1, "sql", "x", []],
         [1, "run", 3, ["fail"]],
         [1, "run", 3, ["other"]],
+        [1, "run", 3, ["typo"]],
         {"a": 1},
         5,
         [1, "runs", 3, [1]],

@@ -29,7 +29,7 @@ cdef class FastAnswers:
     cdef public size_t count         # of the calls answered here, until its reader resets it
     cdef public object is_current
     cdef bint is_free(self) except -1
-    cdef object serve(self)
+    cpdef object serve(self)
     cdef bint next(self, Frame *frame) except -1
     cdef int send(self, const char *data, size_t size) except -1
     cdef bint answer(self, const Frame *frame, Buffer *out) except -1

@@ -83,6 +83,9 @@ class FastAnswers:
     @property
     def may_answer(self) -> bool:
         """Under the mutex: whether the next call may be answered here, if it is known. False while output is unsent."""
+    def serve(self) -> int | None:
+        """Reads what has arrived, and answers. None: everything was answered. Otherwise the number of bytes received,
+        and the frames hold the rest. 0: the client is gone; -1: nothing was read."""
     def finish(self, number: int, answer: tuple[Any, ...]) -> bool:
         """From any thread: sends the answer to the running call. False: the general path must send it."""
     def answer_message(self, message: bytes) -> bytes | None:

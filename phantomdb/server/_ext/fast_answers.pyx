@@ -91,9 +91,7 @@ cdef class FastAnswers:
         return (self.is_ready and not self.is_busy and not self.unsent
                 and self.generation_checked == self.keys.generation)
 
-    cdef object serve(self):
-        """Reads what has arrived, and answers. None: everything was answered. Otherwise the number of bytes received,
-        and the frames hold the rest. 0: the client is gone; -1: nothing was read."""
+    cpdef object serve(self):
         cdef char storage[ANSWER_STACK_BYTES]
         cdef Buffer out
         cdef Frame frame

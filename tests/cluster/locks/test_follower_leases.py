@@ -56,6 +56,7 @@ def test_a_grant_makes_up_for_an_open_entry_and_for_a_lease_that_has_run_out(
     node: SimpleNamespace, lag: int, until: float
 ) -> None:
     node.root.visible -= lag
+    node.on_root.renew(2, 0)  # within one term a lease only grows
     node.on_root.renew(3, until)
     assert not node.hold(node.term, True) and node.hold(node.term, True, has_grant=True)
 
