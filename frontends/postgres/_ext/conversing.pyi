@@ -1,6 +1,6 @@
 """What every request of a connection passes."""
 
-from phantomdb.frontends.postgres._ext.fast_queries import FastQueries
+from phantomdb.frontends.postgres._ext import FastQueries
 from phantomdb.frontends.postgres.backend import Backend
 from phantomdb.frontends.postgres.idling import IdleTimer
 from phantomdb.frontends.postgres.moving import Counterpart
