@@ -80,7 +80,7 @@ class OutgoingCheckpoints:
                 self._expire()
 
     def _expire(self) -> None:
-        self._checkpoint, self._asked = None, float("-inf")
+        self._checkpoint, self._asked, self._store.offered_bytes = None, float("-inf"), 0
 
     def _make(self) -> None:
         try:
@@ -88,6 +88,7 @@ class OutgoingCheckpoints:
                 checkpoint = self._copy()
             with self._mutex:
                 self._checkpoint, self._asked = checkpoint, time.monotonic()
+                self._store.offered_bytes = sum(file.size for file in checkpoint.files)
             while self._is_wanted():
                 time.sleep(LOOK_S)
             with self._store.use():  # otherwise the links would keep deleted tables on disk
@@ -116,7 +117,7 @@ class OutgoingCheckpoints:
         with self._mutex:
             if not self._store.is_closed and time.monotonic() < self._asked + KEPT_S:
                 return True
-            self._checkpoint = None
+            self._expire()
             return False
 
     def read(self, key: str, file: int, offset: int, size: int) -> bytes | None:

@@ -242,7 +242,7 @@ class Background:
         """Whether the log has many more segments than its records would fill."""
         needed_bytes = self.control.live_log_bytes()
         if self.store.replica is not None:
-            needed_bytes += self.options.log_kept_bytes
+            needed_bytes += self.store.log_kept_bytes
         count = self.control.current_log_segment() - self.store.tree.first_log_segment
         return count > needed_bytes // usual_segment_bytes(self.options) + limits.SHORT_SEGMENTS
 
@@ -681,7 +681,7 @@ class Background:
             return False
         limit = LOG_SEGMENTS_KEPT_FACTOR * max(self.options.memtable_bytes, self.options.log_segment_bytes)
         if self.store.replica is not None:
-            limit += self.options.log_kept_bytes
+            limit += self.store.log_kept_bytes
         if self.control.live_log_bytes() > limit:
             _, partition = self.control.oldest_log_segment()
             if partition is not None:  # a rarely written partition retains the log

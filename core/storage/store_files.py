@@ -210,6 +210,7 @@ class StoreFiles:
                 self.file_system.unlink(os.path.join(self.directory, name))
         self.replica: Replica | None = None
         self.rests_at: int | None = None  # see is_resting; consensus sets it to its last entry
+        self.offered_bytes = 0  # the size of the checkpoint that other replicas fetch; see log_kept_bytes
 
     # ---------------------------------------------------------------- the tree
 
@@ -402,12 +403,18 @@ class StoreFiles:
         """The ascending positions of the consumers for which this store keeps versions."""
         return stored_positions(self.engine) if self.told_positions is None else self.told_positions
 
+    @property
+    def log_kept_bytes(self) -> int:
+        """How much log a replica keeps for others. A checkpoint is of no use without the entries that are written
+        during its transfer, so these stay too, until they are more than another checkpoint would be."""
+        return self.options.log_kept_bytes + self.offered_bytes
+
     def release_log(self) -> None:
         """Records which log segments are no longer needed, and releases them."""
         with self.mutex:
             oldest, _ = self.control.oldest_log_segment()
             if self.replica is not None and not self.is_resting:
-                kept_bytes, usual_bytes = self.options.log_kept_bytes, self.options.log_segment_bytes
+                kept_bytes, usual_bytes = self.log_kept_bytes, self.options.log_segment_bytes
                 if self.log_segment_bytes < usual_bytes:
                     kept_bytes = min(kept_bytes, limits.KEPT_SHORT_SEGMENTS * usual_bytes)
                 oldest = self.replica.kept_segment(oldest, kept_bytes)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 import time
 
 import pytest
@@ -159,8 +160,30 @@ def test_a_checkpoint_that_the_log_has_left_behind_is_made_anew() -> None:
     leader.close()
 
 
+def test_the_log_after_a_checkpoint_stays_while_that_is_fetched() -> None:
+    """Else a node would be behind again when it has installed it, for as long as the writes go on."""
+    leader, dice = Node(log_kept_bytes=0), random.Random(0)
+    leader.lead(4)
+
+    def write(batches: int) -> None:
+        for _ in range(batches):
+            leader.write(*((dice.randbytes(8), dice.randbytes(400)) for _ in range(100)))
+            leader.commit()
+            leader.db.flush()
+
+    write(20)
+    departures = OutgoingCheckpoints(leader.log)
+    checkpoint = until(departures.checkpoint)
+    write(8)
+    assert leader.log.start <= checkpoint.section.last and departures.checkpoint() is checkpoint
+    departures.drop_before(5, 0)
+    write(1)
+    assert leader.log.start > checkpoint.section.last
+    leader.close()
+
+
 def test_a_log_keeps_a_mark_that_no_majority_has() -> None:
-    """Else its followers would need a checkpoint, which needs a majority; and a restart would take it for committed."""
+    """Else a restart would take it for committed."""
     leader = Node(log_kept_bytes=0)
     leader.lead(4)
     leader.write((b"a", b"1"))
