@@ -20,6 +20,7 @@ import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.client.cluster import ask, nodes_at
 from phantomdb.client.errors import Unauthorized
+from phantomdb.cluster.raft import Raft
 from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import InvalidArgument, NodeFolder
 from phantomdb.query.roles import Role
@@ -207,16 +208,17 @@ def test_by_default_the_leader_asks_a_majority_for_each_read(tmp_path: Path) -> 
     try:
         others += [Nearby(tmp_path / name, first.address) for name in "23"]
         eventually(lambda: are_equal(first, 3))
-        follower = others[0].host.member.node
         with phantomdb.connect(first.url) as db:
             db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
             with db.transaction(isolation="read committed") as txn:
                 txn.sql("INSERT INTO item VALUES (1)")
             assert status(first)["leader"] == 1
-            with mock.patch.object(follower.raft, "_answer_heartbeat", wraps=follower.raft._answer_heartbeat) as heard:
+            # Both followers are in this process, and either makes the majority.
+            answer = Raft._answer_heartbeat
+            with mock.patch.object(Raft, "_answer_heartbeat", autospec=True, side_effect=answer) as heard:
                 for _ in range(200):
                     assert db.sql("SELECT id FROM item").fetchall() == [(1,)]
-                assert heard.call_count >= 150
+                assert heard.call_count >= 200
     finally:
         for node in others:
             node.close()
