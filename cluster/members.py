@@ -50,7 +50,7 @@ class Members(Struct, frozen=True, array_like=True):
     def __post_init__(self) -> None:
         everybody = self.all
         if len(everybody) > MEMBERS_MAX or (everybody and not self.voters):
-            raise ValueError(f"a group has at least one voter and at most {MEMBERS_MAX} members")
+            raise ValueError(f"a Raft group has at least one voter and at most {MEMBERS_MAX} members")
         if everybody and (everybody[0] < 1 or everybody[-1] > self.newest_id):
             raise ValueError("a replica's number must be between 1 and newest_id")
         if any(len(set(ids)) < len(ids) for ids in (self.voters, self.outgoing, self.learners)):

@@ -109,13 +109,13 @@ def _groups_due(
     missing = [group for group in stopped if holders[group] is None]
     if wrong := {*empty} - {group.number for group in missing}:
         raise InvalidArgument(
-            f"--empty is for groups that have lost their majority, and are in none of these folders; "
-            f"not for group {min(wrong)}"
+            f"--empty is for shards that have lost their majority, and are in none of these folders; "
+            f"not for shard {min(wrong)}"
         )
     due = {group: holder for group, holder in holders.items() if holder is not None or group.number in empty}
     if (is_alone or not due) and len(due) < len(stopped):
         places = "; ".join(
-            f"group {group.number} was on nodes {', '.join(map(str, group.nodes))}"
+            f"shard {group.number} was on nodes {', '.join(map(str, group.nodes))}"
             for group in missing
             if group.number not in empty
         )
@@ -124,7 +124,7 @@ def _groups_due(
             "with --with. If none is left, restore a backup, or give the rows up with --empty"
         )
     if not due and not is_alone:
-        raise InvalidArgument("a majority is left, also in each group: phantomdb cluster remove is all that it takes")
+        raise InvalidArgument("a majority is left, also in each shard: phantomdb cluster remove is all that it takes")
     return due
 
 

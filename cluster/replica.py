@@ -131,7 +131,7 @@ class LocalReplica:
         def run() -> None:
             try:
                 if self.is_stopped:
-                    raise NotLeader("this node no longer holds the group")
+                    raise NotLeader("this node no longer holds the shard")
                 future.set_result(function(self.raft, self._now()))
             except Exception as error:  # noqa: BLE001    passed to the caller
                 future.set_exception(error)

@@ -135,7 +135,7 @@ class ClockWasAhead(PhantomError):
     code = "clock_was_ahead"
     advice = (
         "the machine's clock has been ahead of today's time since the database was opened, so what was there at"
-        " that moment is not known; ask by the timestamp of a commit"
+        " that time is not known; ask by the timestamp of a commit"
     )
 
 

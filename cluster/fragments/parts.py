@@ -68,6 +68,6 @@ def results_of(
                     yield result_of(query.names, types, decoded)
     except (Declined, HashSlotsMoved):
         raise GroupUnavailable(
-            "a group cannot give its part of the query now: it is being split, has a new leader, or is busy; read the "
+            "a shard cannot give its part of the query now: it is being split, has a new leader, or is busy; read the "
             "part again, or ask for one partition"
         ) from None

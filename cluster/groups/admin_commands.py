@@ -29,7 +29,7 @@ def drain(group_map: GroupMap, view: View, node: int) -> GroupMap:
             holders = {*map(node_of, group.replicas)}
             if len({*view.usable(after)} - holders) < len(holders.intersection(after.draining)):
                 raise InvalidArgument(
-                    f"group {group.number} has no place to go: its {group_map.copies} replicas take as many nodes that "
+                    f"shard {group.number} cannot move: its {group_map.copies} replicas need as many nodes that "
                     "answer and are not drained. Let another node join first, or start those that are down"
                 )
     return after
@@ -49,18 +49,18 @@ def move(group_map: GroupMap, view: View, number: int, source: int, target: int)
     if source not in replicas:
         if target in replicas:
             return group_map
-        raise InvalidArgument(f"node {source} does not hold group {number}: {_holders(group)}")
+        raise InvalidArgument(f"node {source} does not hold shard {number}: {_holders(group)}")
     if target in replicas:
         raise InvalidArgument(
-            f"node {target} holds group {number} already; phantomdb cluster transfer --group {number} lets it lead"
+            f"node {target} holds shard {number} already; phantomdb cluster transfer --group {number} lets it lead"
         )
     _require_leader(view, group)
     if group.is_splitting or group.is_new:
-        raise InvalidArgument(f"group {number} is being split: wait for that; see phantomdb cluster status")
+        raise InvalidArgument(f"shard {number} is being split: wait until phantomdb cluster status shows the end")
     if not view.is_stable(group):
-        raise InvalidArgument(f"group {number} is being moved already: wait for that; see phantomdb cluster status")
+        raise InvalidArgument(f"shard {number} is being moved already: follow the move in phantomdb cluster status")
     if not view.can_move(group):
-        raise InvalidArgument(f"most replicas of group {number} do not keep up: see phantomdb cluster status")
+        raise InvalidArgument(f"most replicas of shard {number} do not keep up: see phantomdb cluster status")
     return balancer.moved(group_map, view, group, replicas[source], target)
 
 
@@ -69,7 +69,7 @@ def lead(group_map: GroupMap, view: View, number: int, node: int) -> GroupMap:
     group = _group(group_map, number)
     _require_usable(group_map, view, node)
     if node not in map(node_of, group.replicas):
-        raise InvalidArgument(f"node {node} does not hold group {number}: {_holders(group)}")
+        raise InvalidArgument(f"node {node} does not hold shard {number}: {_holders(group)}")
     _require_leader(view, group)
     return group_map.with_group(replace(group, leader=node))
 
@@ -92,17 +92,17 @@ def balance(group_map: GroupMap, _view: View, is_paused: bool | None, replace_af
 def _require_groups(group_map: GroupMap) -> None:
     if not group_map.groups:
         raise InvalidArgument(
-            "this cluster has no groups, and every node holds everything: see phantomdb cluster shard"
+            "this cluster has no shards, and every node holds everything: see phantomdb cluster shard"
         )
     if group_map.phase == "founding":
-        raise InvalidArgument("the groups are just being made: wait for phantomdb cluster shard")
+        raise InvalidArgument("the shards are just being made: wait for phantomdb cluster shard")
 
 
 def _group(group_map: GroupMap, number: int) -> Group:
     _require_groups(group_map)
     if type(number) is not int or number not in group_map.by_number:
         raise InvalidArgument(
-            f"there is no group {number!r}; the groups are {', '.join(map(str, group_map.by_number))}"
+            f"there is no shard {number!r}; the shards are {', '.join(map(str, group_map.by_number))}"
         )
     return group_map.by_number[number]
 
@@ -123,7 +123,7 @@ def _require_usable(group_map: GroupMap, view: View, node: int) -> None:
 def _require_leader(view: View, group: Group) -> None:
     if group.number not in view.led:
         raise InvalidArgument(
-            f"group {group.number} has no leader, so nothing of it can move: {_holders(group)}, and "
+            f"shard {group.number} has no leader, so its replicas cannot move: {_holders(group)}, and "
             "most of them must answer"
         )
 

@@ -52,12 +52,12 @@ class Folders:
             record = msgspec.json.decode(self._files.read_file(self._file), type=_Record)
         except FileMissing:
             if self._names():
-                raise CorruptionError(f"{GROUPS} is not there, but groups are", path=str(self._file)) from None
+                raise CorruptionError(f"{GROUPS} is not there, but shards are", path=str(self._file)) from None
             record = _Record(owner, {})
         except msgspec.DecodeError as error:
-            raise CorruptionError(f"the list of groups cannot be read: {error}", path=str(self._file)) from None
+            raise CorruptionError(f"the list of shards cannot be read: {error}", path=str(self._file)) from None
         if record.owner != owner:
-            raise InvalidArgument(f"{self._folder} has the groups of another node: join with a new, empty folder")
+            raise InvalidArgument(f"{self._folder} has the shards of another node: join with a new, empty folder")
         self.made = record.replicas  # replaced as a whole, so any thread may read it
 
     def path(self, group: int, replica: int) -> str:

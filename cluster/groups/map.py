@@ -86,7 +86,7 @@ class GroupMap(Struct, frozen=True, dict=True):
             for hash_slot in range(group.number, group.number + min(group.hash_slot_count, HASH_SLOT_COUNT))
         ]
         if self.groups and covered != [*range(HASH_SLOT_COUNT)]:
-            raise ValueError("each tree must have one group")
+            raise ValueError("each hash slot must have one shard")
 
     @cached_property
     def owners(self) -> tuple[int, ...]:
@@ -128,7 +128,7 @@ def decode(data: bytes | None) -> GroupMap:
     try:
         return GroupMap() if data is None else msgspec.json.decode(data, type=GroupMap)
     except msgspec.DecodeError as error:
-        raise CorruptionError(f"the map of the cluster's groups cannot be read: {error}") from None
+        raise CorruptionError(f"the cluster's shard map cannot be read: {error}") from None
 
 
 def stored(root: Store) -> bytes | None:
@@ -142,5 +142,5 @@ def write(root: Participant, changed: GroupMap, may_block: bool) -> int:
     the newest version. One call at a time."""
     key = bytes((PREFIX,)) + KEY
     if decode(root.get(key, may_block)).version != changed.version:
-        raise RetryableConflict("the map of the groups has changed meanwhile")
+        raise RetryableConflict("the shard map has changed meanwhile; try again")
     return root.write([(key, msgspec.json.encode(replace(changed, version=changed.version + 1)))], 0, may_block)

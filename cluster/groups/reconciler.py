@@ -62,7 +62,7 @@ def campaign_first(raft: Raft, _now: float) -> None:
     """Start the first election of a new group at once. No lease has to expire, since nobody has led the group, and a
     replica that has voted in the first term will not vote in it again."""
     if not raft.term:
-        raft.campaign("it is to lead the new group")
+        raft.campaign("it is to lead the new shard")
 
 
 def fit_followers(raft: Raft) -> list[int]:

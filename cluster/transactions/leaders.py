@@ -86,7 +86,7 @@ class Leaders:
         nodes = self._host.nodes(group)
         silent = [node for node in nodes if node != self._host.number and node not in self._requests.connected]
         return GroupUnavailable(
-            f"group {group} has no leader that answers, so its rows cannot be used now: it needs a majority of the "
+            f"shard {group} has no leader that answers, so its rows cannot be used now: it needs a majority of the "
             f"nodes {_listed(nodes)}"
             + (f", and there is no connection to {_listed(silent)}" if silent else "")
             + "; see phantomdb cluster status"

@@ -36,7 +36,7 @@ def coordinator_of(name: bytes) -> int:
 class Moved(PhantomError):
     """HashSlotsMoved on its way to the coordinator."""
 
-    code, advice = "trees_moved", "the group no longer has these rows"
+    code, advice = "trees_moved", "the shard no longer has these rows"
 
 
 class _Message(Struct, frozen=True, array_like=True, gc=False):

@@ -197,7 +197,7 @@ class ClusterRouter:
             return await self._coordinator.commit(attempt)
         except Moved:
             self._groups.refresh()
-            raise RetryableConflict("a group was split while the transaction committed; run it again") from None
+            raise RetryableConflict("a shard was split while the transaction committed; run it again") from None
 
     def _wait(self, work: tasks.Coro[T]) -> T:
         if not stopping.thread.may_wait:

@@ -371,6 +371,6 @@ def _still_waiting(leadership: Leadership) -> PhantomError:
     """Return the error for a request that has waited too long for a prepared transaction."""
     for reason in leadership.stuck.values():
         return GroupUnavailable(
-            f"rows of group {leadership.group} wait for a transaction that another group decides: " + reason
+            f"rows of shard {leadership.group} wait for a transaction that another shard decides: " + reason
         )
     return Later()

@@ -74,7 +74,7 @@ def _held(store: Store, as_of: AsOf) -> Snapshot | nullcontext[None]:
     except SnapshotTooOld:
         oldest = moment_of(store.control.gc_floor_ts())
         raise SnapshotTooOld(
-            f"the oldest moment that is kept is {oldest:%Y-%m-%d %H:%M:%S} UTC; a larger retention_s keeps more"
+            f"the oldest time that is kept is {oldest:%Y-%m-%d %H:%M:%S} UTC; a larger retention_s keeps more"
         ) from None
 
 

@@ -32,7 +32,7 @@ def timestamp_of(as_of: AsOf) -> int:
     if isinstance(as_of, bool) or not isinstance(as_of, int):
         raise TypeError(f"as_of must be a timestamp, datetime or timedelta, not {type(as_of).__name__}")
     if as_of <= 0:
-        raise InvalidArgument("as_of must be a positive timestamp, or a moment after 1970")
+        raise InvalidArgument("as_of must be a positive timestamp, or a time after 1970")
     return as_of
 
 

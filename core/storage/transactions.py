@@ -179,7 +179,7 @@ class KeyTransaction(Resource, KeyTransactionFields):
     def _pass(self) -> None:
         """The statement stands without its intents. Until it has them, the snapshot stays and the commit validates."""
         if self._draft_key:  # the draft of a catalog relies on locks alone
-            raise RetryableConflict("end this thread's other transaction, whose lock is in the way of a definition")
+            raise RetryableConflict("end this thread's other transaction, whose lock is in the way of this DDL")
         self.holder.make_optimistic()
         self.is_passing, self.renews = True, False
 

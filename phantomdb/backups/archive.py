@@ -111,9 +111,9 @@ class Archive:
         is_certain = written[-1] in owners if self.owners else not {*written[:-1]} - {UNNAMED}
         if self.is_disputed or not is_certain:
             raise InvalidArgument(
-                f"{self.place.name} has files of several histories, so choose one with --history: "
+                f"{self.place.name} has files of several timelines, so choose one with --history: "
                 + "; ".join(map(self.described, written))
-                + f". {self._doubt()}; `phantomdb backups assign PLACE HISTORY` names the owner anew"
+                + f". {self._doubt()}; `phantomdb backups assign DESTINATION TIMELINE` names the owner anew"
             )
         owners = owners or written[-1:]
         database = self.histories[owners[-1]].database
@@ -129,11 +129,11 @@ class Archive:
         """Why the owner is not known."""
         if self.damaged_claims:
             return f"The file that names the owner, {self.damaged_claims[-1].name}, is damaged"
-        return "Files of another place have been copied there" if self.owners else "No file names the owner"
+        return "Files of another destination have been copied there" if self.owners else "No file names the owner"
 
     def described(self, history: str) -> str:
         spans = ", ".join(map(str, self.contents(history).spans())) or "nothing that can be restored"
-        return f"history {history} of database {self.histories[history].database or 'unknown'} has {spans}"
+        return f"timeline {history} of database {self.histories[history].database or 'unknown'} has {spans}"
 
 
 def _claims(names: Collection[str]) -> list[File]:
@@ -165,7 +165,7 @@ def claim(place: Place, owners: Sequence[Owner], replaced: Sequence[File]) -> Fi
 def assign(place: Place, history: str) -> None:
     """Gives the place to a history. The former owner's backups stay, and its server stops writing."""
     if not HISTORY_ID.fullmatch(history):
-        raise InvalidArgument(f"{history!r} is neither a database's folder nor a history: 16 hexadecimal digits")
+        raise InvalidArgument(f"{history!r} is neither a database's folder nor a timeline's 16 hexadecimal digits")
     archive = Archive(place)
     if not archive.histories:
         raise InvalidArgument(f"there are no backups in {place.name}; the first server that writes there owns it")

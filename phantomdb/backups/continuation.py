@@ -60,8 +60,8 @@ def admit(store: Store, archive: Archive) -> Admission:
 
 def _refusal(archive: Archive, history: History, reason: str) -> FileAlreadyExists:
     return FileAlreadyExists(
-        f"{archive.place.name} {reason}. Nothing is written there: choose another place, or, if this database is to "
-        f"succeed the other one, run `phantomdb backups assign PLACE {history.id}`"
+        f"{archive.place.name} {reason}. Nothing is written there: choose another destination, or, if this database "
+        f"is to succeed the other one, run `phantomdb backups assign DESTINATION {history.id}`"
     )
 
 

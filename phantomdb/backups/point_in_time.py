@@ -47,7 +47,7 @@ def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -
     if moment > source.timestamp and not isinstance(as_of, int):
         raise InvalidArgument(
             f"the newest commit there is from {moment_of(source.timestamp):%Y-%m-%d %H:%M:%S} UTC; "
-            "a later backup may have that moment"
+            "a later backup may reach that time"
         )
     store = source.store
     verify_store(store)
@@ -64,7 +64,7 @@ def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -
         except SnapshotTooOld:
             oldest = moment_of(source.stats()["oldest_readable_ts"])
             raise SnapshotTooOld(
-                f"the oldest moment that is kept there is {oldest:%Y-%m-%d %H:%M:%S} UTC; a larger "
+                f"the oldest time that is kept there is {oldest:%Y-%m-%d %H:%M:%S} UTC; a larger "
                 "retention_s, when the database is opened, keeps more"
             ) from None
         write_api_keys(store.file_system, target, store.api_keys())

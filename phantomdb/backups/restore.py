@@ -55,7 +55,7 @@ def read_of(archive: Archive, history: str, file: File, kind: type[T]) -> tuple[
     except FileMissing:
         raise Unusable(file, "is gone") from None
     if label is not None and label.history != history:
-        raise Unusable(file, f"is of history {label.history}, not of {history}")
+        raise Unusable(file, f"is of timeline {label.history}, not of {history}")
     return label, content
 
 
@@ -63,7 +63,7 @@ def histories_to_restore(archive: Archive, history: str | None) -> list[str]:
     """The one that is named, or else Archive.line(). Raises InvalidArgument."""
     if history is not None and history not in archive.histories:
         there = ", ".join(archive.by_age()) or "none"
-        raise InvalidArgument(f"{archive.place.name} has no history {history}; it has {there}")
+        raise InvalidArgument(f"{archive.place.name} has no timeline {history}; it has {there}")
     histories = archive.line() if history is None else [history]
     if not histories:
         raise InvalidArgument(f"there is no finished backup in {archive.place.name}")
@@ -137,7 +137,7 @@ def _source(
         faults = "; ".join(unusable.values())
         raise CorruptionError(f"in {archive.place.name}, {faults}. Without that, --at can restore: {there}")
     if spans and moment > newest == spans[-1].last:
-        raise InvalidArgument(f"the newest moment in the backups is {shown(newest)}; without --at you get it")
+        raise InvalidArgument(f"the newest time in the backups is {shown(newest)}; without --at you get it")
     if not spans or moment > spans[-1].last:
         raise CorruptionError(
             f"the backups went on until {shown(newest)}, but files are missing, or a base is not finished; "

@@ -53,7 +53,9 @@ def verify(
         problems += _broken_links(archive.contents(name), labels, is_atomic=place.is_atomic)
     if history is None:
         strangers = {*archive.histories} - {*archive.owners, *histories}
-        problems += [f"files of a history that never owned the place: {archive.described(name)}" for name in strangers]
+        problems += [
+            f"files of a timeline that never owned the destination: {archive.described(name)}" for name in strangers
+        ]
     spans = sorted(span for name in histories for span in archive.contents(name, unusable).spans())
     try:
         moment, counts = _restored(place, histories[-1], scratch, report)

@@ -7,7 +7,7 @@
 
     phantomdb copy DIR COPY       an independent database that shares the files
     phantomdb backup DIR BACKUP   a consistent copy; restore BACKUP DIR brings it back
-    phantomdb backups PLACE       what `serve --backup-to PLACE` has saved; backups verify PLACE proves it
+    phantomdb backups DEST        what `serve --backup-to DEST` has saved; backups verify DEST proves it
 
     phantomdb serve DIR           the database over HTTP
     phantomdb new DIR             a project with an App, its schema and a test

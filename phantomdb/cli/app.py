@@ -83,7 +83,7 @@ def inspect(
     tables: Annotated[bool, typer.Option("--tables", help="For a folder: each table, not only each level.")] = False,
     as_json: AsJson = False,
 ) -> None:
-    """Show the tree by level with sizes; or a log, table, value file or manifest in readable form.
+    """Show the LSM tree by level with sizes; or a log, table, value file or manifest in readable form.
 
     Reads only, takes no lock: the database may be open elsewhere.
     """
@@ -135,7 +135,7 @@ def compact(directory: Directory) -> None:
 
 HistoryId = Annotated[
     str | None,
-    typer.Option("--history", metavar="ID", help="Use this history, not the place's owner.", show_default=False),
+    typer.Option("--history", metavar="ID", help="Use this timeline, not the destination's owner.", show_default=False),
 ]
 
 
@@ -166,7 +166,7 @@ def restore(
     if backups.is_archive(backup):
         backups.restore(backup, target, None if as_of is None else maintenance.time_of(as_of), history)
     elif history is not None:
-        raise typer.BadParameter("only scheduled backups have several histories", param_hint="--history")
+        raise typer.BadParameter("only scheduled backups have several timelines", param_hint="--history")
     elif "://" in target:
         maintenance.restore_into_cluster(Path(backup), target, as_of)
     else:
@@ -177,7 +177,9 @@ def restore(
 def scheduled_backups(
     words: Annotated[
         list[str],
-        typer.Argument(metavar="[verify|assign] PLACE [HISTORY|DIR]", help="PLACE is what `serve --backup-to` names."),
+        typer.Argument(
+            metavar="[verify|assign] DESTINATION [TIMELINE|DIR]", help="DESTINATION is what `serve --backup-to` names."
+        ),
     ],
     history: HistoryId = None,
     scratch: Annotated[
@@ -186,11 +188,11 @@ def scheduled_backups(
     ] = None,
     as_json: AsJson = False,
 ) -> None:
-    """Show the scheduled backups in a folder or bucket, and the moments that they can restore.
+    """Show the scheduled backups in a folder or bucket, and the times that they can restore.
 
-    `verify PLACE` reads every file and restores the newest moment; a problem is exit status 1.
+    `verify DESTINATION` reads every file and restores the newest state; a problem is exit status 1.
 
-    `assign PLACE HISTORY|DIR` gives the place to a restored database, whose server may then write there.
+    `assign DESTINATION TIMELINE|DIR` gives the destination to a restored database, whose server may then write there.
     """
     from phantomdb.cli import backups
 
@@ -204,8 +206,8 @@ def scheduled_backups(
             backups.show(place, as_json=as_json)
         case _:
             raise typer.BadParameter(
-                "write PLACE [--json], verify PLACE [--history ID] [--scratch DIR] [--json], "
-                "or assign PLACE HISTORY|DIR"
+                "write DESTINATION [--json], verify DESTINATION [--history ID] [--scratch DIR] [--json], "
+                "or assign DESTINATION TIMELINE|DIR"
             )
 
 
@@ -634,7 +636,7 @@ def add_key(
     directory: Directory,
     name: KeyName,
     role: Annotated[
-        str, typer.Option(help="reader, writer (rows), admin (definitions, files too), or a role of CREATE ROLE.")
+        str, typer.Option(help="reader, writer (rows), admin (DDL and files too), or a role of CREATE ROLE.")
     ] = "reader",
 ) -> None:
     """Create a key and print it, once. A running server accepts it at once."""

@@ -72,7 +72,7 @@ def show(where: str, *, as_json: bool) -> None:
     _print_spans(spans)
     print_table("\nbase backups", ["taken", "size>"], [[when, size(count)] for when, count in bases])
     columns = ["history", "database", "role"]
-    print_table("\nhistories", columns, [[str(history[column]) for column in columns] for history in histories])
+    print_table("\ntimelines", ["timeline", *columns[1:]], [[str(one[key]) for key in columns] for one in histories])
     if warning is not None:
         fail(warning)
 
@@ -110,7 +110,7 @@ def assign(where: str, to: str) -> None:
         with phantomdb.open(to, create=False) as db:
             to = history_of(db.store).id
     archives.assign(place, to)
-    console().print(f"{place.name} now belongs to history {to}", markup=False)
+    console().print(f"{place.name} now belongs to timeline {to}", markup=False)
 
 
 def restore(where: str, target: str, as_of: datetime | None, history: str | None) -> None:
@@ -122,8 +122,8 @@ def restore(where: str, target: str, as_of: datetime | None, history: str | None
     with progress("restoring") as report:
         restored = restore_archive(place, target, as_of, report, history)
     console().print(
-        f"{target} has what {place.name} had at {shown(restored.moment)}, in history {restored.source}\n"
-        "If it replaces the database that wrote there, give it the place:\n"
+        f"{target} has what {place.name} had at {shown(restored.moment)}, in timeline {restored.source}\n"
+        "If it replaces the database that wrote there, give it the destination:\n"
         f"  phantomdb backups assign {shlex.quote(where)} {restored.history.id}",
         markup=False,
         soft_wrap=True,

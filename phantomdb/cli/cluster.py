@@ -70,7 +70,7 @@ def status(
             "role",
             "answers",
             "behind",
-            *(["groups>", "leads>", "their bytes>", "requests/s>"] if sharding else []),
+            *(["shards>", "leads>", "their bytes>", "requests/s>"] if sharding else []),
         ],
         [
             [
@@ -122,7 +122,7 @@ def _stopped_without(zone: str, cluster: ClusterStatus) -> str:
         for group in (sharding["groups"] if sharding else ())
         if loses_majority(group["replicas"], "joining")
     ]
-    return f"group{'s' if len(groups) > 1 else ''} {', '.join(groups)}" if groups else ""
+    return f"shard{'s' if len(groups) > 1 else ''} {', '.join(groups)}" if groups else ""
 
 
 def _share(node: int, sharding: ShardingStatus) -> list[str]:
@@ -157,13 +157,13 @@ def _print_groups(sharding: ShardingStatus, members: list[int]) -> None:
             ]
         )
     typer.echo()
-    print_table("", ["group", "bytes>", "requests/s>", *(f"node {number}" for number in numbers)], rows)
+    print_table("", ["shard", "bytes>", "requests/s>", *(f"node {number}" for number in numbers)], rows)
     typer.echo(_sharding_verdict(sharding))
     balance = sharding["balance"]
     for node in balance["draining"]:
         held = len(_held(node, sharding))
         typer.echo(
-            f"Node {node} is being drained; groups left: {held}."
+            f"Node {node} is being drained; shards left: {held}."
             if held
             else f"Node {node} is drained, and can be removed."
         )
@@ -185,14 +185,14 @@ def _move_text(move: MoveStatus) -> str:
     from phantomdb.cli.output import size
 
     return (
-        f"{'moving' if move['target'] else 'removing'} group {move['group']}"
+        f"{'moving' if move['target'] else 'removing'} shard {move['group']}"
         + (f" from node {move['source']}" if move["source"] else "")
         + (f" to node {move['target']}, {size(move['copied'])} of {size(move['bytes'])}" if move["target"] else "")
     )
 
 
 def _split_text(split: SplitStatus) -> str:
-    return f"splitting group {split['group']} into {split['group']} and {split['new_group']}" + (
+    return f"splitting shard {split['group']} into {split['group']} and {split['new_group']}" + (
         ", which elects its leader" if split["step"] == "electing" else ""
     )
 
@@ -203,7 +203,7 @@ def _sharding_verdict(sharding: ShardingStatus) -> str:
         return "The tables are being sharded: phantomdb cluster shard shows how far that is."
     if stopped := [str(group["group"]) for group in sharding["groups"] if group["leader"] is None]:
         return (
-            f"No leader in group{'s' if len(stopped) > 1 else ''} {', '.join(stopped)}: the rows there are out of "
+            f"No leader in shard{'s' if len(stopped) > 1 else ''} {', '.join(stopped)}: the rows there are out of "
             "reach until most of their nodes answer. All other rows go on."
         )
     if survives is None or survives < 0:
@@ -267,7 +267,7 @@ def shard(
     with step_progress() as report:
         while (progress := ask(nodes_at(url), "spread", replicas, timeout_s=PATIENCE_S))["phase"] != "spread":
             report(
-                "making groups" if progress["phase"] == "founding" else f"moving {progress['table']}",
+                "making shards" if progress["phase"] == "founding" else f"moving {progress['table']}",
                 progress["done"],
                 progress["total"],
             )
@@ -276,7 +276,7 @@ def shard(
                 typer.echo(f"It waits, and tries again: {problem}", err=True)
             time.sleep(PAUSE_S)
     typer.echo(
-        f"tables with PARTITION BY HASH are sharded over {progress['groups']} groups of {progress['copies']} replicas"
+        f"tables with PARTITION BY HASH are split into {progress['groups']} shards of {progress['copies']} replicas"
     )
 
 
@@ -286,7 +286,7 @@ def drain(
     node: Node,
     cancel: Annotated[bool, typer.Option("--cancel", help="Let the node take its share again.")] = False,
 ) -> None:
-    """Move a node's groups of sharded tables to the others, so that it can be removed.
+    """Move a node's shards to the other nodes, so that the node can be removed.
 
     The cluster finishes by itself, also if this command is interrupted; run it again to see how far it is."""
 
@@ -301,17 +301,17 @@ def drain(
         typer.echo(f"node {node} takes its share again")
     else:
         _follow(url, left)
-        typer.echo(f"node {node} holds no groups; phantomdb cluster remove takes it out")
+        typer.echo(f"node {node} holds no shards; phantomdb cluster remove takes it out")
 
 
 @nodes.command()
 def move(
     url: Url,
-    group: Annotated[int, typer.Argument(metavar="GROUP", help="Its number, as status shows it.")],
+    group: Annotated[int, typer.Argument(metavar="SHARD", help="Its number, as status shows it.")],
     source: Annotated[int, typer.Argument(metavar="FROM", help="The node that gives its replica up.")],
     target: Annotated[int, typer.Argument(metavar="TO", help="The node that gets one.")],
 ) -> None:
-    """Move one replica of a group. Unless balancing is paused, the cluster may move it back."""
+    """Move one replica of a shard. Unless balancing is paused, the cluster may move it back."""
 
     def left(sharding: ShardingStatus) -> int:
         roles = {replica["node"]: replica["role"] for replica in _group(group, sharding)["replicas"]}
@@ -320,7 +320,7 @@ def move(
         return roles[target] == "joining" or roles.get(source) == "leaving"
 
     _ask(url, "move", group, source, target)
-    _say_placed(f"group {group} is on node {target}, and not on node {source}", _follow(url, left))
+    _say_placed(f"shard {group} is on node {target}, and not on node {source}", _follow(url, left))
 
 
 @nodes.command()
@@ -343,17 +343,17 @@ def balance(
         ),
     ] = None,
 ) -> None:
-    """Wait until groups have split and their bytes and leaders have evened out by themselves; or change that."""
+    """Wait until shards have split and their bytes and leaders have evened out by themselves; or change that."""
     _ask(url, "balance", pause, replace_after_s)
     if pause is None and replace_after_s is None:
         found = _follow(url, lambda sharding: sharding["balance"]["steps"] or not sharding["balance"]["is_at_rest"])
         assert found is not None  # the server has refused the question above unless tables are sharded
         if any(len(group["replicas"]) < found["copies"] for group in found["groups"]):
-            _fail(f"Some groups have fewer than {found['copies']} replicas, and no node is free to take one.")
+            _fail(f"Some shards have fewer than {found['copies']} replicas, and no node is free to take one.")
         typer.echo(
             "nothing moves, and balancing is paused"
             if found["balance"]["is_paused"]
-            else "the groups are as even as they can be"
+            else "the shards are as even as they can be"
         )
     else:
         found = _ask(url, "status")["spread"]["balance"]
@@ -402,7 +402,7 @@ def _follow(url: str, left: Callable[[ShardingStatus], int]) -> ShardingStatus |
 
 @nodes.command()
 def remove(url: Url, node: Node) -> None:
-    """Remove a node for good; drain it first if it holds groups. Its folder cannot rejoin; a new one can."""
+    """Remove a node for good; drain it first if it holds shards. Its folder cannot rejoin; a new one can."""
     from phantomdb.client.cluster import ask, nodes_at
     from phantomdb.core.errors import InvalidArgument
 
@@ -426,13 +426,13 @@ def remove(url: Url, node: Node) -> None:
 def _warn_after_removal(node: int, left: int, sharding: ShardingStatus) -> None:
     if left < sharding["copies"]:
         typer.echo(
-            f"Each group should have {sharding['copies']} replicas, and the cluster is down to {_nodes(left)}: "
+            f"Each shard should have {sharding['copies']} replicas, and the cluster is down to {_nodes(left)}: "
             "let another join.",
             err=True,
         )
     elif _held(node, sharding) or sharding["balance"]["moves"]:
         typer.echo(
-            "Some groups lack a replica until it is copied: let phantomdb cluster balance return before you "
+            "Some shards lack a replica until it is copied: let phantomdb cluster balance return before you "
             "stop or remove another node.",
             err=True,
         )
@@ -449,9 +449,7 @@ def transfer(
     ] = None,
     group: Annotated[
         int | None,
-        typer.Option(
-            "--group", metavar="GROUP", help="Lead this group of sharded tables, not the root.", show_default=False
-        ),
+        typer.Option("--group", metavar="SHARD", help="Lead this shard, not the root.", show_default=False),
     ] = None,
 ) -> None:
     """Let another node lead, before this one is stopped."""
@@ -459,24 +457,24 @@ def transfer(
         typer.echo(f"node {_ask(url, 'transfer', node)} leads")
         return
     if node is None:
-        raise typer.BadParameter("name the node that should lead the group", param_hint="NODE")
+        raise typer.BadParameter("name the node that should lead the shard", param_hint="NODE")
 
     def left(sharding: ShardingStatus) -> int:
         found = _group(group, sharding)
         if node not in (found["leader"], found["planned_leader"]):
             _fail(
-                f"The cluster gives the group to node {found['planned_leader']} to even out: run phantomdb cluster "
+                f"The cluster gives the shard to node {found['planned_leader']} to even out: run phantomdb cluster "
                 "balance --pause first."
             )
         return int(found["leader"] != node)
 
     _ask(url, "lead", group, node)
-    _say_placed(f"node {node} leads group {group}", _follow(url, left))
+    _say_placed(f"node {node} leads shard {group}", _follow(url, left))
 
 
 @nodes.command()
 def verify(url: Url) -> None:
-    """Read all data of every node, as of one moment, and report whether they agree."""
+    """Read all data of every node, as of one timestamp, and report whether they agree."""
     from phantomdb.cli.output import print_table
     from phantomdb.client.cluster import compared, compared_groups
 
@@ -487,7 +485,7 @@ def verify(url: Url) -> None:
         typer.echo()
         print_table(
             "",
-            ["group", *(f"node {node}" for node in root)],
+            ["shard", *(f"node {node}" for node in root)],
             [[str(group), *(verdicts.get(node, "") for node in root)] for group, verdicts in groups.items()],
         )
     if any(OTHER in verdicts.values() for verdicts in (root, *groups.values())):
@@ -560,7 +558,7 @@ def recover(
         typer.Option(
             "--with",
             metavar="DIR",
-            help="The folder of another survivor, or a copy of it, for its groups of sharded tables. May be repeated.",
+            help="The folder of another survivor, or a copy of it, for its shards. May be repeated.",
             exists=True,
             file_okay=False,
             show_default=False,
@@ -569,11 +567,11 @@ def recover(
     empty: Annotated[
         str,
         typer.Option(
-            metavar="N,N", help="Groups of which nothing is left: they go on without any rows.", show_default=False
+            metavar="N,N", help="Shards of which nothing is left: they go on without any rows.", show_default=False
         ),
     ] = "",
 ) -> None:
-    """When more than half of the voters, or of a group's nodes, are lost for good: continue with a surviving node.
+    """When more than half of the voters, or of a shard's nodes, are lost for good: continue with a surviving node.
 
     Without --without it changes nothing, and shows the node's state."""
     from phantomdb.cli.output import print_facts, time_of
@@ -590,7 +588,7 @@ def recover(
                 "newest commit": time_of(survivor.entry),
             }
             | {
-                f"group {group}": f"term {found.term}, {time_of(found.entry)}"
+                f"shard {group}": f"term {found.term}, {time_of(found.entry)}"
                 for group, found in sorted(survivor.groups.items())
             }
         )
@@ -604,7 +602,7 @@ def recover(
         str(directory),
         _numbers(without, "--without takes numbers of nodes"),
         [str(other) for other in others or ()],
-        _numbers(empty, "--empty takes numbers of groups"),
+        _numbers(empty, "--empty takes numbers of shards"),
     )
     if survivor.is_alone:
         typer.echo(
@@ -613,11 +611,11 @@ def recover(
         )
     else:
         typer.echo(
-            f"{directory} now has the only replica of the groups {_listed(survivor.groups)}. Start it, and take "
+            f"{directory} now has the only replica of the shards {_listed(survivor.groups)}. Start it, and take "
             "the lost nodes out with phantomdb cluster remove. Never start them again."
         )
     if survivor.groups:
-        typer.echo("The last transactions over several groups may be there in part: check the data.")
+        typer.echo("The last transactions over several shards may be there in part: check the data.")
 
 
 def _listed(numbers: Iterable[int]) -> str:

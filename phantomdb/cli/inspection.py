@@ -103,7 +103,7 @@ def show_database(directory: Path, *, limit: int, tables: bool, as_json: bool) -
         {
             "database": facts["path"],
             "last commit in tables": time_of(facts["last_ts"]),
-            "history reaches back to": time_of(facts["gc_floor_ts"]),
+            "old versions reach back to": time_of(facts["gc_floor_ts"]),
         }
     )
     for number, levels in enumerate(facts["partitions"]):

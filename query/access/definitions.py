@@ -311,7 +311,7 @@ class DefinitionCheck:
         for number in numbers:
             item = self._before.get(number) or self._after.get(number)
             if not isinstance(item, Owned):
-                raise InsufficientPrivilege("permission denied: this definition works on rows of an unknown table")
+                raise InsufficientPrivilege("permission denied: this DDL statement works on rows of an unknown table")
             database = self._after.database_of(item) or self._before.database_of(item)
             if not self._rights.owns(item) and not self._is_copied(work, database):
                 raise not_owner(item)

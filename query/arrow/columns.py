@@ -44,7 +44,7 @@ def to_arrow(values: Sequence[Any], type_: Type) -> pa.Array:
     import pyarrow as pa
 
     if may_be_infinite(type_) and arrow_values.have_infinite(values):
-        raise NumericTooWide("infinity is not supported by this query: moments must be finite")
+        raise NumericTooWide("infinity is not supported by this query: dates and timestamps must be finite")
     if type_.kind is Kind.DECIMAL and type_.precision is None:
         return pa.array(values, _decimal_type([value for value in values if value is not None]))
     encode = arrow_values.encoder(type_)

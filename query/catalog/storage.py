@@ -414,7 +414,7 @@ class CatalogCache:
         self._require_format(before, catalog)
         if transaction.holder.locks_tables and transaction.is_pessimistic and not transaction.is_holding:
             if transaction.is_passing:  # a draft relies on locks alone
-                raise RetryableConflict("end this thread's other transaction, whose lock is in the way of a definition")
+                raise RetryableConflict("end this thread's other transaction, whose lock is in the way of this DDL")
             if transaction.isolation == "snapshot":
                 if not transaction._draft_key or keys.get(transaction._draft_key) is None:
                     transaction._draft_start = before
@@ -487,4 +487,4 @@ def _require_independent(transaction: KeyTransaction, own: Catalog, stored: Cata
     start = transaction._draft_start
     assert isinstance(start, Catalog)
     if stored.version != start.version and not are_independent(start, own, stored, is_late=is_late):
-        raise RetryableConflict("a related definition has changed since the snapshot; run the transaction again")
+        raise RetryableConflict("DDL has changed a related object since the snapshot; run the transaction again")

@@ -112,7 +112,7 @@ class TransactionSource:
         rows = self.rows if node.as_of is None else self._past(node.as_of)
         if rows is not self.rows and rows.catalog.get(node.table) is None:
             name = self.rows.catalog.table(node.table).name  # GraphQL refers to tables by today's id
-            raise UndefinedTable(f'relation "{name}" did not exist at that moment', table=name)
+            raise UndefinedTable(f'relation "{name}" did not exist at that time', table=name)
         layout = rows.layout(node.table)
         if rows is not self.rows and self._role is not Role.ADMIN:
             from phantomdb.query.access.past import require_past_scan

@@ -90,7 +90,7 @@ class Placement:
         is_exact: bool,
     ) -> Generator[Result]:
         """Yields the rows of some parts() in pieces, and at least one. Raises GroupUnavailable."""
-        raise GroupUnavailable("this node has no groups to give a part of the query; ask for one partition")
+        raise GroupUnavailable("this node has no shards to give a part of the query; ask for one partition")
 
     # ---------------------------------------------------------------- who commits
 

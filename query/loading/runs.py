@@ -47,7 +47,7 @@ class SortedRuns:
             kind = DiskFull if error.errno in (errno.ENOSPC, errno.EDQUOT) else StorageError
             raise kind(
                 "a load sorts its rows in a temporary file, which could not be written; the option "
-                "temporary_folder chooses another place",
+                "temporary_folder chooses another folder",
                 path=self._folder or tempfile.tempdir,
                 errno=error.errno,
             ) from None

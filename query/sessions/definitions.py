@@ -87,7 +87,7 @@ def define(
 
 def require_defining(session: SessionState) -> None:
     if isinstance(session.identity.role, str) and session.backend.is_user:
-        session.identity.require(Role.WRITER, "change definitions")
+        session.identity.require(Role.WRITER, "run DDL")
 
 
 def _with_owners(session: SessionState, before: Catalog, change: Change, least: Role) -> tuple[Change, Role | None]:
@@ -216,7 +216,7 @@ def set_catalog(session: SessionState, rows: RowTransaction, catalog: Catalog, l
         from phantomdb.query.catalog.locks import locks_for
 
         if least is not None:
-            session.identity.require(least, "change definitions")
+            session.identity.require(least, "run DDL")
         stored = session.engine.tables.catalogs.at(rows.transaction)
         _lock_definitions(session, rows, locks_for(stored, unsaved, has_groups=session.engine.store.engine.has_rules))
         session.engine.tables.catalogs.change(rows.transaction, unsaved, session.private_objects)

@@ -269,8 +269,8 @@ class TransactionState(TransactionFields):
         if self.unsaved(rows, rows.catalog) is None:
             return
         if rows.transaction._has_shown_catalog and not rows.transaction.holder.can_repeat:
-            raise RetryableConflict("a definition has changed; run the transaction again")
-        raise LockAwaited("a definition has changed; run the statement again")
+            raise RetryableConflict("DDL has changed the catalog; run the transaction again")
+        raise LockAwaited("DDL has changed the catalog; run the statement again")
 
     def require_no_restart(self, rows: RowTransaction, sequences: Collection[int]) -> None:
         """Called when a key is taken. Raises RetryableConflict if another transaction has restarted one of the

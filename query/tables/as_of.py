@@ -63,7 +63,7 @@ def timestamp_from(value: object, now: datetime.datetime) -> int:
         )
     if isinstance(value, (int, datetime.datetime)) and not isinstance(value, bool):
         return timestamp_of(value)
-    raise InvalidParameterValue("AS OF SYSTEM TIME takes a timestamp, a moment, or a time ago such as '-10s'")
+    raise InvalidParameterValue("AS OF SYSTEM TIME takes a commit's timestamp, a time, or a time ago such as '-10s'")
 
 
 def has_columns(table: Table, node: plan.Scan) -> bool:

@@ -165,7 +165,7 @@ def test_pruning_keeps_the_files_that_retained_moments_need(
     assert [keys_at(place, moment) for moment in moments[2:]] == [{b"k": b"2"}, {b"k": b"3"}]
     with pytest.raises(SnapshotTooOld, match="they have 20"):
         keys_at(place, moments[0])
-    with pytest.raises(InvalidArgument, match="newest moment"):
+    with pytest.raises(InvalidArgument, match="newest time"):
         keys_at(place, datetime(2999, 1, 1, tzinfo=UTC))
 
 

@@ -57,7 +57,7 @@ def refused(folder: Path, place: Folder) -> str:
     with pytest.raises(FileAlreadyExists) as caught:
         run(folder, place, b"refused", keep_s=0)
     assert place.sizes() == before
-    return re.findall(r"assign PLACE (\w+)", str(caught.value))[0]
+    return re.findall(r"assign DESTINATION (\w+)", str(caught.value))[0]
 
 
 def forget_old_commits(folder: Path) -> None:
@@ -298,7 +298,7 @@ def test_files_from_another_place_do_not_pass_for_the_owners(shop: Path, place: 
     run(shop.with_name("other"), Folder(str(elsewhere := shop.with_name("elsewhere"))), b"other")
     for file in elsewhere.glob(copied):
         shutil.copy(file, place.name)
-    with pytest.raises(InvalidArgument, match=f"--history: history {owner}"):
+    with pytest.raises(InvalidArgument, match=f"--history: timeline {owner}"):
         keys_at(place)
     assert [*keys_at(place, history=owner)] == [b"base", b"changes"]
     assign(place, owner)

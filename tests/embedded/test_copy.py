@@ -161,7 +161,7 @@ def test_a_moment_that_is_gone_is_refused_and_leaves_no_folder(tmp_path: Path) -
         moment = db.timestamp
         db.kv.put(b"key", b"new")
         db.compact()
-        with pytest.raises(SnapshotTooOld, match="oldest moment that is kept is 20.*retention_s"):
+        with pytest.raises(SnapshotTooOld, match="oldest time that is kept is 20.*retention_s"):
             db.copy(tmp_path / "copy", as_of=moment)
     assert not (tmp_path / "copy").exists()
 

@@ -45,7 +45,7 @@ def test_a_table_is_unknown_before_its_creation(opened: Opener) -> None:
         db.sql(f"SELECT * FROM item AS OF SYSTEM TIME '{moment}'")
     [error] = db.graphql(f'{{ item(limit: 1, asOf: "{moment}") {{ id }} }}').errors
     assert (error["message"], error["extensions"]["code"]) == (
-        'relation "item" did not exist at that moment',
+        'relation "item" did not exist at that time',
         "undefined_table",
     )
 

@@ -342,7 +342,7 @@ class LockHolder(HolderFields):
                 self.lock(target, mode)
             elif not self._try_lock(target, mode):
                 raise RetryableConflict(
-                    "another open transaction uses a definition that this one changes; run it again"
+                    "another open transaction uses an object that this one's DDL changes; run it again"
                 )
 
     # ---------------------------------------------------------------- neighbours

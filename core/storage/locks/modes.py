@@ -85,9 +85,9 @@ def described(target: Target) -> str:
         case "advisory", (_, numbers):
             return f"the advisory lock {', '.join(map(str, numbers))}"
         case "catalog", _:
-            return "a definition that another transaction changes"
+            return "an object that another transaction's DDL changes"
         case _ if is_definition(target):
-            return "a definition that another transaction relies on"
+            return "an object that another transaction relies on"
         case _, bytes(key):
             return f"the lock on key {key[:KEY_TEXT_BYTES]!r}{'...' if len(key) > KEY_TEXT_BYTES else ''}"
         case _:

@@ -203,7 +203,7 @@ class Coordinated:
                 )
             shares = self._division.writes(batch)
             if not delegated.isdisjoint(shares):  # a group must get all its writes in the order of their keys
-                raise RetryableConflict("a transaction has written to a group after that has staged its own pieces")
+                raise RetryableConflict("the transaction wrote to a shard that had staged its pieces; run it again")
             for start, stop in spans(shares.get(ROOT, _NO_SHARE)[0]):
                 gates.update(
                     gate_key(TABLES + number.to_bytes(4, "big"))

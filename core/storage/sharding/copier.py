@@ -132,7 +132,7 @@ class Copier:
                 try:
                     router.commit(WorkByGroup(since, {ROOT: in_root, group: part}, (group,)))
                 except HashSlotsMoved as error:
-                    raise RetryableConflict("a group was split while a table was copied") from error
+                    raise RetryableConflict("a shard was split while a table was copied; try again") from error
 
 
 def _range_of(number: int) -> tuple[bytes, bytes]:

@@ -211,7 +211,7 @@ def again(work: Callable[[], T]) -> T:
             return work()
         except HashSlotsMoved:
             continue
-    raise RetryableConflict("the groups of the cluster are being split; try again")
+    raise RetryableConflict("the shards of the cluster are being split; try again")
 
 
 for _name, _class in {

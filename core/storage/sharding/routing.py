@@ -273,7 +273,7 @@ class Routing:
                     raise
                 return again(lambda: self.router.commit(self.work_of(core)))
         except HashSlotsMoved:
-            note_conflict("a group was split while the transaction committed; run it again", 0)
+            note_conflict("a shard was split while the transaction committed; run it again", 0)
         except RetryableConflict as conflict:
             note_conflict(str(conflict).partition("; file ")[0], conflict.holder)
         return None

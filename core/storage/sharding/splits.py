@@ -54,7 +54,7 @@ def last_split(store: Store, group: int, snapshot: int = 0) -> Split | None:
         len(data) != _ROW.size
         or not 0 < (split := Split(*_ROW.unpack(data))).hash_slot_count <= (HASH_SLOT_COUNT - group) // 2
     ):
-        raise CorruptionError(f"the row with the trees of group {group} cannot be read", path=store.directory)
+        raise CorruptionError(f"the record of shard {group}'s hash slots cannot be read", path=store.directory)
     return split
 
 

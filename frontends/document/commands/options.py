@@ -193,7 +193,7 @@ def _change_table(session: Session, rows: RowTransaction, table: Table, options:
     if others := [option for option in options if option in _OF_VIEWS]:
         raise InvalidOptions(f"option only supported on a view: {others[0]}")
     if any(option != _IMAGES for option in options) and not session.identity.rights.owns(table):
-        session.identity.require(Role.ADMIN, "change definitions")  # before an error tells of indexes or documents
+        session.identity.require(Role.ADMIN, "run DDL")  # before an error tells of indexes or documents
     if any(option in options for option in _VALIDATION):
         _change_validation(session, rows, table, options)
     if "cappedSize" in options or "cappedMax" in options:

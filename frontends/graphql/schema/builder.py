@@ -84,7 +84,7 @@ from .routines import Routine, functions_of, routines
 from .scalars import JSON_SCALAR, scalar_of
 
 _DATE_TIME = scalar_of(TIMESTAMPTZ).graphql
-_AS_OF = GraphQLArgument(_DATE_TIME, description="Rows as they were at this moment.")
+_AS_OF = GraphQLArgument(_DATE_TIME, description="Rows as they were at this time.")
 _NOBODY = NO_TABLE
 _PATH = {"path": GraphQLArgument(GraphQLList(GraphQLNonNull(GraphQLString)))}  # to a value inside
 

@@ -189,7 +189,7 @@ _TIMESTAMP = _scalar(
 _DATE_TIME = _scalar(
     "DateTime",
     TIMESTAMPTZ,
-    "A moment: 2013-01-31T10:15:00+00:00.",
+    "A timestamp with a time zone: 2013-01-31T10:15:00+00:00.",
     (datetime.datetime,),
     "https://scalars.graphql.org/andimarek/date-time.html",
 )

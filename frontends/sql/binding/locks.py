@@ -36,7 +36,7 @@ def bind_locks(
     outputs."""
     clauses = [clause["LockingClause"] for clause in select["lockingClause"]]
     if not queries.may_have_effects:
-        raise FeatureNotSupported("FOR UPDATE and FOR SHARE in a definition", position=location_of(select))
+        raise FeatureNotSupported("FOR UPDATE and FOR SHARE in DDL", position=location_of(select))
     skips = any(clause["waitPolicy"] == "LockWaitSkip" for clause in clauses)
     if skips and select["limitOption"] == "LIMIT_OPTION_WITH_TIES":
         raise SyntaxFailure("SKIP LOCKED and WITH TIES options cannot be used together")

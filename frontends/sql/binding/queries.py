@@ -145,9 +145,7 @@ class QueryBinder(BaseQueryBinder):
     def _modify(self, number: int, node: pg.Node, position: int | None) -> plan.Query:
         """Binds a change in WITH, as the query of what it returns."""
         if not self.may_have_effects:
-            raise FeatureNotSupported(
-                "a definition must not contain data-modifying statements in WITH", position=position
-            )
+            raise FeatureNotSupported("DDL must not contain data-modifying statements in WITH", position=position)
         modify = plan.Modify(self.change(node))
         if not (columns := outputs(modify)):
             self.without_returning.add(number)

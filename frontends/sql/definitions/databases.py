@@ -163,7 +163,7 @@ def _dropped(database: Database, catalog: Catalog, *, is_forced: bool) -> Change
     if (caller := context.caller()) is not None:
         session = caller[0]
         if not isinstance(session.identity.role, str):  # before any session is ended
-            session.identity.require(Role.ADMIN, "change definitions")
+            session.identity.require(Role.ADMIN, "run DDL")
         viewer = Viewer(session, catalog)
         if is_forced:
             viewer.terminate_all_in(database.name)

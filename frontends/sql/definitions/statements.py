@@ -371,7 +371,7 @@ class DefinitionBinder:
         if bind is None:
             raise FeatureNotSupported(f"{tag} is not supported")
         if statement.parameters and kind not in ("CreateTableAsStmt", "SelectStmt"):
-            raise UndefinedParameter("a definition takes no parameters; write the value into the text")
+            raise UndefinedParameter("DDL takes no parameters; write the value into the text")
         ddl = DdlContext(self.queries, statement, tag)
         for text in statement.words(MAX_NAME_BYTES):  # the parser truncates them, as in every statement
             if len(name := text.strip('"').encode()) > MAX_NAME_BYTES:

@@ -58,9 +58,7 @@ def run(sql: BaseSqlSession, statement: Statement, node: pg.ExplainStmt, paramet
     if statement.kind == "ExecuteStmt":
         statement, parameters = prepared_call(sql, statement, node["query"]["ExecuteStmt"], parameters)
     elif statement.kind not in ("SelectStmt", "InsertStmt", "UpdateStmt", "DeleteStmt", "MergeStmt"):
-        raise FeatureNotSupported(
-            "EXPLAIN of a definition or a cursor; explain its query", position=location_of(node["query"])
-        )
+        raise FeatureNotSupported("EXPLAIN of DDL or a cursor; explain its query", position=location_of(node["query"]))
     started = time.perf_counter()
     return sql.bound(statement, parameters, lambda bound: _explained(sql, bound, parameters, options, started))
 

@@ -396,7 +396,7 @@ class Resolver:
             if item is None:
                 return
             spelled = f"OPERATOR({'.'.join(path_of(self.names.catalog, item))})"
-            raise FeatureNotSupported(f"in a definition, write this use of a user's operator as a {spelled} b")
+            raise FeatureNotSupported(f"in DDL, write this use of a user's operator as a {spelled} b")
 
         def bracket(text: str) -> str | r.Piece:
             return r.BuiltIn("", "", (text,), extension) if item is None else text

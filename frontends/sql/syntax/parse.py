@@ -345,10 +345,10 @@ class Statement(Struct, dict=True):
             query = _trees((padding + word + text).decode())[0]["stmt"]["SelectStmt"]
         except pgparse.PGQueryError as error:
             raise SyntaxFailure(
-                f"AS OF SYSTEM TIME takes one moment: {error.message}", position=self.position(start)
+                f"AS OF SYSTEM TIME takes one timestamp: {error.message}", position=self.position(start)
             ) from None
         if "targetList" not in query:
-            raise SyntaxFailure("AS OF SYSTEM TIME takes a moment", position=self.position(start))
+            raise SyntaxFailure("AS OF SYSTEM TIME takes a timestamp", position=self.position(start))
         return query["targetList"][0]["ResTarget"]["val"]
 
     # ---------------------------------------------------------------- locations and positions

@@ -51,6 +51,6 @@ class GroupBackups:
         (group, order), engine = request, self._engine()
         self._transactions.agent.leaderships.of(group)  # raises Elsewhere
         if (place := engine.shared(GivenPlaces).get(order.place)) is None:
-            raise InvalidArgument("this node has not been given that place for backups")
+            raise InvalidArgument("this node lacks that backup destination; give every node the same --backup-to")
         self._catch_up()
         return carry_out(engine.store, place, order)

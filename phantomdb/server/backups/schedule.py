@@ -74,7 +74,7 @@ class Schedule:
 
     def start(self) -> None:
         if self._store.is_attached:
-            advice = "give backup_to to the process that owns the folder: phantomdb serve DIR --backup-to PLACE"
+            advice = "give backup_to to the process that owns the folder: phantomdb serve DIR --backup-to DESTINATION"
             self._note(FeatureNotSupported(f"an attached process makes no backups; {advice}"))
         else:
             self._thread.start()

@@ -166,7 +166,7 @@ class Comparison:
         replica, (entry, timestamp) = self._held(asked.which), asked.point
         self._starts[replica.group] = asked.start
         if not replica.log.replica.wait(entry, WAIT_MS):
-            raise NotLeader("this replica has not caught up with its group yet")
+            raise NotLeader("this replica has not caught up with its leader yet; try again")
         if not timestamp:  # nothing was ever written
             return b"empty", b""
         try:
@@ -176,7 +176,7 @@ class Comparison:
             log.error("cluster", extra={"facts": {"node": self._groups.node.number, "cannot_read": error.path}})
             return DAMAGED
         if result is None:
-            raise NotLeader("the group has been split since")
+            raise NotLeader("the shard has been split since; try again")
         return result
 
     def _give_up(self, _node: int, which: Which) -> bool:

@@ -129,7 +129,7 @@ class FileCalls:
     def _copied(self, text: str, parameters: Any, key: int | str | None, file: IO[bytes]) -> int:
         """`key` is the file's place among the parameters; None puts it last, as STDIN or STDOUT."""
         if isinstance(parameters, list) and key is not None and key not in range(len(parameters)):
-            raise InvalidArgument(f"copy: the parameters have no place {key!r}")
+            raise InvalidArgument(f"copy: there is no parameter {key!r}")
         if key is not None:
             parameters[key] = file
         elif isinstance(parameters, dict):

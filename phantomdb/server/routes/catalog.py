@@ -280,7 +280,7 @@ OPERATIONS = (
         "GET",
         "/catalog/version",
         get_version,
-        "Whether a definition has changed",
+        "Whether DDL has changed the catalog",
         Traits(effect="none", reads_nearest=True),
         answer=CatalogVersion,
     ),

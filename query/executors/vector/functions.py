@@ -774,7 +774,7 @@ def _as_array(values: list[object], encode: Convert | None, type_: pa.DataType) 
     if encode is not None:
         values = [None if value is None else encode(value) for value in values]
     if (pa.types.is_timestamp(type_) or pa.types.is_date(type_)) and have_infinite(values):
-        raise NumericTooWide("infinity is not supported by this query: moments must be finite")
+        raise NumericTooWide("infinity is not supported by this query: dates and timestamps must be finite")
     try:
         return pa.array(values, type_)
     except (pa.ArrowInvalid, OverflowError):

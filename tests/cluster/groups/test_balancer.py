@@ -274,7 +274,7 @@ def test_a_split_waits_for_all_replicas_and_for_a_pause_and_no_move_meets_it() -
     assert balancer.next_step(world.map, view).reason == "split"
     assert (step := balancer.next_step(world.map, lagging)) is None or step.reason == "leaders"
     world.maps.append(balancer.next_step(world.map, view).after)
-    with pytest.raises(InvalidArgument, match="group 0 is being split"):
+    with pytest.raises(InvalidArgument, match="shard 0 is being split"):
         world.order("move", 0, 1, 5)
 
 
@@ -316,11 +316,11 @@ def test_impossible_drain_move_lead_and_balance_orders_are_refused() -> None:
         with pytest.raises(InvalidArgument, match=reason):
             world.order(*order)
 
-    refused("no place to go", "drain", 1)
+    refused("cannot move", "drain", 1)
     refused("no node 9", "drain", 9)
     refused("no node '1'", "drain", "1")
-    refused("groups are 0, 8, 16, 24", "move", 1, 1, 2)
-    refused("holds group 0 already", "move", 0, 1, 2)
+    refused("shards are 0, 8, 16, 24", "move", 1, 1, 2)
+    refused("holds shard 0 already", "move", 0, 1, 2)
     for seconds in (0, float("nan"), float("inf"), "60"):
         refused("replaced after 10 to", "balance", None, seconds)
     world.join()
@@ -333,7 +333,7 @@ def test_impossible_drain_move_lead_and_balance_orders_are_refused() -> None:
     world.order("drain", 5)
     refused("being drained", "move", 8, 1, 5)
     world.order("drain", 1)
-    refused("no place to go", "drain", 2)
+    refused("cannot move", "drain", 2)
     world.order("cancel_drain", 5)
     world.silent_s.update({2: 1, 3: 1})
     world.turn(is_prompt=True)

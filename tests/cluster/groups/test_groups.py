@@ -33,7 +33,7 @@ def test_groups_are_made_shown_and_found_again_after_a_restart(three: Cluster) -
         db.sql("CREATE TABLE account (id int PRIMARY KEY, money int) PARTITION BY HASH (id)")
         db.sql("INSERT INTO account SELECT n, 100 FROM generate_series(1, 40) n")
     for _ in range(2):
-        assert "4 groups of 3 replicas" in CliRunner().invoke(app, ["cluster", "shard", three.any.address]).output
+        assert "4 shards of 3 replicas" in CliRunner().invoke(app, ["cluster", "shard", three.any.address]).output
     with pytest.raises(InvalidArgument, match="sharded already"):
         ask(nodes_at(three.any.address), "spread", 5)
     eventually(three.leaders_are_as_mapped)

@@ -48,17 +48,17 @@ def held(cluster: Cluster) -> Counter[int]:
 
 @pytest.mark.heavy
 def test_a_node_takes_its_share_and_another_is_drained_and_removed(three: Cluster) -> None:
-    assert "holds no groups" in command(three, "drain", 2)
-    with pytest.raises(InvalidArgument, match="has no groups"):
+    assert "holds no shards" in command(three, "drain", 2)
+    with pytest.raises(InvalidArgument, match="has no shards"):
         order(three, "balance", True, None)
     three.sharded_accounts()
-    with pytest.raises(InvalidArgument, match="no place to go"):
+    with pytest.raises(InvalidArgument, match="cannot move"):
         order(three, "drain", 2)
     three.start(4)
     assert "as even as they can be" in command(three, "balance")
     assert held(three) == dict.fromkeys((1, 2, 3, 4), 3)
     assert sorted(group["leader"] for group in status(three.any)["spread"]["groups"]) == [1, 2, 3, 4]
-    assert "node 1 holds no groups" in command(three, "drain", 1)
+    assert "node 1 holds no shards" in command(three, "drain", 1)
     assert "Node 1 is drained, and can be removed." in command(three, "status")
     eventually(lambda: not os.listdir(three.folder / "1" / "groups"))
     command(three, "remove", 1)
@@ -66,13 +66,13 @@ def test_a_node_takes_its_share_and_another_is_drained_and_removed(three: Cluste
     eventually(lambda: not balance(three)["draining"])
     eventually(three.is_whole)
     for node in (2, 3, 4):  # one of them leads the root
-        with pytest.raises(InvalidArgument, match=r"no place to go|would have no majority"):
+        with pytest.raises(InvalidArgument, match=r"cannot move|would have no majority"):
             order(three, "remove", node)
     three.stop(4)
     eventually(lambda: "not for" in command(three, "status"))
     eventually(lambda: status(three.any)["spread"]["survives"] == 0)
     assert "should have 3 replicas, and the cluster is down to 2 nodes" in command(three, "remove", 4)
-    eventually(lambda: "Some groups have fewer than 3 replicas" in command(three, "balance"))
+    eventually(lambda: "Some shards have fewer than 3 replicas" in command(three, "balance"))
 
 
 @pytest.mark.heavy
@@ -104,7 +104,7 @@ def test_a_leader_that_has_to_leave_waits_for_read_committed(
                 )
             )
         )
-        eventually(lambda: "Held up: the change of leader of group 8 waits for open" in command(three, "status"))
+        eventually(lambda: "Held up: the change of leader of shard 8 waits for open" in command(three, "status"))
     eventually(lambda: three.groups(1).leader(8) == target)
     with three.connect() as db:
         assert db.sql("SELECT count(*) FROM account WHERE note = 'held'").fetchone() == (ACCOUNTS,)
@@ -154,7 +154,7 @@ def test_status_names_a_zone_whose_loss_stops_something() -> None:
             },
         }
 
-    assert [_stopped_without(zone, cluster("abcab", (1, 2, 3), (1, 2, 5))) for zone in "abc"] == ["", "group 1", ""]
+    assert [_stopped_without(zone, cluster("abcab", (1, 2, 3), (1, 2, 5))) for zone in "abc"] == ["", "shard 1", ""]
     assert [_stopped_without(zone, cluster("aab", (1, 2, 3))) for zone in "ab"] == ["the whole cluster", ""]
 
 
@@ -179,15 +179,15 @@ def test_a_move_shows_how_far_it_is_and_ends_if_its_target_is_lost(
         eventually(lambda: not balance(three)["waits"])
         order(three, "move", 8, 2, 4)
         eventually(lambda: any(0 < move["copied"] < move["bytes"] for move in balance(three)["moves"]))
-        assert "Moving group 8 from node 2 to node 4, " in command(three, "status")
+        assert "Moving shard 8 from node 2 to node 4, " in command(three, "status")
         three.stop(4)
         eventually(lambda: "Held up: node 4 does not answer; the move to it" in command(three, "status"))
         patch.setattr("phantomdb.cluster.groups.balancer.GIVE_UP_S", 0.1)
         eventually(lambda: held(three) == {1: 4, 2: 4, 3: 4})
     three.start(4)
     eventually(lambda: not balance(three)["waits"])
-    assert command(three, "move", 8, 3, 4).endswith("group 8 is on node 4, and not on node 3\n")
-    assert command(three, "transfer", 4, "--group", 8).endswith("node 4 leads group 8\n")
+    assert command(three, "move", 8, 3, 4).endswith("shard 8 is on node 4, and not on node 3\n")
+    assert command(three, "transfer", 4, "--group", 8).endswith("node 4 leads shard 8\n")
     assert "paused" in command(three, "balance") and held(three) == {1: 4, 2: 4, 3: 3, 4: 1}
     eventually(three.is_whole)
 
@@ -218,7 +218,7 @@ def test_a_node_that_is_dead_for_long_is_replaced(three: Cluster, monkeypatch: p
     three.stop(3)
     eventually(lambda: "after 300 s its replicas are replaced" in command(three, "status"))
     command(three, "balance", "--replace-after-s", 3)
-    eventually(lambda: "no node is free for a replica of groups 0, 8, 16, 24" in command(three, "status"))
+    eventually(lambda: "no node is free for a replica of shards 0, 8, 16, 24" in command(three, "status"))
     three.start(4)
     eventually(lambda: held(three) == {1: 4, 2: 4, 4: 4})
     eventually(three.is_whole)

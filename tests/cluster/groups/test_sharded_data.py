@@ -212,7 +212,7 @@ def test_two_survivors_of_five_have_all_groups_or_say_which_are_missing(tmp_path
         groups = five.groups(1).map.groups
         other = next(node for node in (2, 3, 4, 5) if all({1, node} & {*group.nodes} for group in groups))
         five.close()
-        with pytest.raises(InvalidArgument, match="not in this folder: group"):
+        with pytest.raises(InvalidArgument, match="not in this folder: shard"):
             recovery.recover(str(tmp_path / "1"), {2, 3, 4, 5})
         done = command("cluster", "recover", tmp_path / "1", "--without", "2,3,4,5", "--with", tmp_path / str(other))
         assert "a cluster of its own" in done.output
@@ -228,8 +228,8 @@ def test_one_survivor_of_three_has_all_rows(three: Cluster) -> None:
     three.sharded_accounts()
     eventually(lambda: groups_are_whole(three.any) and three.is_whole())
     three.close()
-    assert "group 24" in command("cluster", "recover", three.folder / "2").output
-    with pytest.raises(InvalidArgument, match="not for group 8"):
+    assert "shard 24" in command("cluster", "recover", three.folder / "2").output
+    with pytest.raises(InvalidArgument, match="not for shard 8"):
         recovery.recover(str(three.folder / "2"), {1, 3}, empty={8})
     assert "a cluster of its own" in command("cluster", "recover", three.folder / "2", "--without", "1,3").output
     three.start(2)

@@ -166,11 +166,11 @@ def test_status_shows_each_step_and_a_truncate_waits_for_the_last(
                 holding.sql("UPDATE account SET note = 'held'")
                 begin_split(three, 0)
                 eventually(
-                    lambda: "Held up: the split of group 0 waits for open transactions" in command(three, "status")
+                    lambda: "Held up: the split of shard 0 waits for open transactions" in command(three, "status")
                 )
-                assert "Splitting group 0 into 0 and 4.\n" in command(three, "status")
+                assert "Splitting shard 0 into 0 and 4.\n" in command(three, "status")
                 db.sql("UPDATE event SET id = id + 500")
-            eventually(lambda: "Splitting group 0 into 0 and 4, which elects its leader." in command(three, "status"))
+            eventually(lambda: "Splitting shard 0 into 0 and 4, which elects its leader." in command(three, "status"))
             assert balance(three)["splits"] == [{"group": 0, "new_group": 4, "step": "electing"}]
             truncate = threads.submit(db.sql, "TRUNCATE event")
             eventually(lambda: any(KeySpace(three.leader(8).store.engine, ord("p")).scan()))

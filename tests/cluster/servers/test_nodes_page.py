@@ -67,9 +67,9 @@ def test_groups_are_shown_by_node(browser: Browser) -> None:
     }))""")
     browser.wait("a move", lambda: browser.run("return window.shown"))
     assert browser.run("return window.shown") == [
-        "Node 2 is being drained; groups left: 4.",
-        "Group 8 moves from node 2 to node 4: 1.0 KiB of 4.0 KiB",
-        "Group 16 splits into 16 and 20, which elects its leader",
+        "Node 2 is being drained; shards left: 4.",
+        "Shard 8 moves from node 2 to node 4: 1.0 KiB of 4.0 KiB",
+        "Shard 16 splits into 16 and 20, which elects its leader",
     ]
 
 

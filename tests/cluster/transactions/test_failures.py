@@ -381,7 +381,7 @@ def test_a_group_without_a_majority_stops_only_its_keys_and_those_prepared_with_
         stopped = [scene.start_change(*keys, node=4) for keys in (([A2], []), ([], [A2]), ([], [A2, B2]), ([B1], []))]
         for record in stopped:
             assert (scene.end_of(record, 15), type(record.error)) == ("aborted", GroupUnavailable)
-            assert f"group {A} has no leader" in str(record.error)
+            assert f"shard {A} has no leader" in str(record.error)
             assert "no connection to 1, 2" in str(record.error)
         assert scene.end_of(decided) == "unknown"
         began = scene.world.now

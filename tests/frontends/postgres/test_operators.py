@@ -130,7 +130,7 @@ def test_an_operator_needs_the_right_to_execute_its_function(db: phantomdb.Datab
         ("CREATE OPERATOR pg_temp.## (FUNCTION = joined, LEFTARG = text, RIGHTARG = text)", "temporary"),
         ("CREATE OPERATOR FAMILY f USING btree", "OPERATOR FAMILY"),
         ("ALTER OPERATOR + (text, text) SET SCHEMA public", "SET SCHEMA"),
-        ("CREATE VIEW v AS SELECT id NOT IN (a, a) FROM t", "in a definition"),
+        ("CREATE VIEW v AS SELECT id NOT IN (a, a) FROM t", "in DDL"),
         ("ALTER TABLE t ADD CHECK (a ~<< ANY ('{a}'))", "check constraints"),
         ("SELECT random()::text ~<< ANY ('{a}')", "volatile"),
         ("SELECT 'a' ~<< ANY (array_agg(a) OVER ()) FROM t", "window"),

@@ -125,7 +125,7 @@ def test_another_database_writes_nothing_until_it_is_assigned_the_place(
         with served(TABLE, backup_to=str(archive), backup_changes_s=0.05, backup_keep_s=0.0) as second:
             refusal = until(lambda: second.get("/backups").json()["error"])
             assert metric(second, "age_seconds") == float("inf") and {*archive.iterdir()} == files
-            [history] = re.findall(r"backups assign PLACE (\w+)", refusal)
+            [history] = re.findall(r"backups assign DESTINATION (\w+)", refusal)
             assert command("backups", "assign", archive, history).exit_code == 0
             until(lambda: second.get("/backups").json()["bases"])
             first.sql("INSERT INTO t VALUES (2)")

@@ -19,22 +19,22 @@ def metrics_of_groups(spread: Spread, node: int) -> Iterator[Metric]:
     )
     yield GaugeMetricFamily(
         "phantomdb_spread_groups_without_leader",
-        "Groups whose rows are out of reach",
+        "Shards whose rows are out of reach",
         sum(group.leader is None for group in spread.groups),
     )
     yield GaugeMetricFamily("phantomdb_spread_moves", "Replicas on their way between nodes", len(spread.balance.moves))
-    yield GaugeMetricFamily("phantomdb_spread_splits", "Groups that are being split", len(spread.balance.splits))
+    yield GaugeMetricFamily("phantomdb_spread_splits", "Shards that are being split", len(spread.balance.splits))
     leads, size, differs = (
         GaugeMetricFamily(f"phantomdb_group_{name}", text, labels=["group"])
         for name, text in (
-            ("leads", "1: this node leads the group; 0: it only holds it"),
+            ("leads", "1: this node leads the shard; 0: it only holds it"),
             ("bytes", "Tables, values and memtables of this node's replica"),
-            ("differs", "1: the group that this node leads has replicas that differ, and none has a majority"),
+            ("differs", "1: the shard that this node leads has replicas that differ, and none has a majority"),
         )
     )
     requests = CounterMetricFamily(
         "phantomdb_group_requests",
-        "Reads and commits that this node has served as the group's leader",
+        "Reads and commits that this node has served as the shard's leader",
         labels=["group"],
     )
     for group in spread.groups:

@@ -106,12 +106,12 @@ def seen(groups: GroupManager, group_map: GroupMap) -> Balance:
     waits = [
         *_waits(group_map, view, moves),
         *(
-            f"node {node} cannot hold a group: {report.problem}"
+            f"node {node} cannot hold a shard: {report.problem}"
             for node, report in groups.reports.recent().items()
             if report.problem
         ),
         *(
-            f"the {'split' if report.is_split_held_up else 'change of leader'} of group {group} waits for open "
+            f"the {'split' if report.is_split_held_up else 'change of leader'} of shard {group} waits for open "
             "transactions that have written or locked its rows"
             for group, report in groups.reports.of_leaders().items()
             if report.is_split_held_up or report.is_hand_over_held_up
@@ -175,4 +175,4 @@ def _waits(group_map: GroupMap, view: View, moves: list[Move]) -> Iterator[str]:
 
 
 def _groups(numbers: list[int]) -> str:
-    return f"group{'s' if len(numbers) > 1 else ''} {', '.join(map(str, numbers))}"
+    return f"shard{'s' if len(numbers) > 1 else ''} {', '.join(map(str, numbers))}"

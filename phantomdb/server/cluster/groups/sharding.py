@@ -64,7 +64,7 @@ class Sharding:
                 self._groups.change(self._first_map(placement.COPIES[0] if copies is None else copies))
             group_map = self._groups.refresh()
         if copies not in (None, group_map.copies):
-            raise InvalidArgument(f"this cluster is sharded already, with {group_map.copies} replicas of each group")
+            raise InvalidArgument(f"this cluster is sharded already, with {group_map.copies} replicas of each shard")
         progress = Progress(group_map.phase, len(group_map.groups), group_map.copies, problem=self._problem)
         if group_map.phase == "founding":
             progress.done, progress.total = self._founded(group_map), len(group_map.groups)
@@ -76,7 +76,7 @@ class Sharding:
         node = self._groups.node
         members = node.raft.members
         if type(copies) is not int or copies not in placement.COPIES:
-            raise InvalidArgument(f"a group has 3 or 5 replicas, not {copies!r}")
+            raise InvalidArgument(f"a shard has 3 or 5 replicas, not {copies!r}")
         if len(members.all) < copies:
             raise InvalidArgument(
                 f"{copies} replicas take {copies} nodes, and this cluster has {len(members.all)}: let more join first"

@@ -131,13 +131,13 @@ def require_dispensable(groups: GroupManager, node: int) -> None:
         ):
             others = ", ".join(str(other) for other in group.nodes if other != node) or "no other"
             raise InvalidArgument(
-                f"without it group {group.number} of the sharded tables would have no majority (its other nodes: "
-                f"{others}). Start those that are down, let another node join, or wait until the group has its copies; "
+                f"without that node, shard {group.number} would have no majority (its other nodes: "
+                f"{others}). Start those that are down, let another node join, or wait until the shard has its copies; "
                 "if its majority is lost for good, see phantomdb cluster recover"
             )
     is_running = node == groups.node.number or node in groups.node.connected
     if group_map.groups and is_running and node in members and len(members) <= group_map.copies:
         raise InvalidArgument(
-            f"its groups have no place to go: {group_map.copies} replicas take as many nodes, and "
+            f"the node's shards cannot move: {group_map.copies} replicas need as many nodes, and "
             f"{len(members) - 1} would be left. Let another node join first"
         )

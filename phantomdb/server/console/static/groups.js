@@ -19,7 +19,7 @@ export function verdict({phase, copies, survives, groups}) {
     const stopped = groups.filter(group => group.leader === null).map(group => group.group)
     if (phase !== "spread") return ["The tables are being sharded.", false]
     if (stopped.length) {
-        return [`No leader in ${stopped.length > 1 ? "groups" : "group"} ${stopped.join(", ")}: the rows there are out `
+        return [`No leader in ${stopped.length > 1 ? "shards" : "shard"} ${stopped.join(", ")}: the rows there are out `
             + "of reach until most of their nodes answer. All other rows go on.", true]
     }
     if (survives === null || survives < 0) return ["Commits to sharded tables wait.", true]
@@ -46,15 +46,15 @@ function place(replicas) {
 }
 
 function moving({group, source, target, copied, bytes}) {
-    if (!target) return element("li", {}, `Group ${group} is being removed from node ${source}`)
-    const text = `Group ${group} moves${source ? ` from node ${source}` : ""} to node ${target}`
+    if (!target) return element("li", {}, `Shard ${group} is being removed from node ${source}`)
+    const text = `Shard ${group} moves${source ? ` from node ${source}` : ""} to node ${target}`
     const bar = element("span", {class: "share"})
     bar.style.setProperty("--share", `${100 * copied / Math.max(1, bytes)}%`)
     return element("li", {}, `${text}: ${size(copied)} of ${size(bytes)}`, bar)
 }
 
 function splitting({group, new_group, step}) {
-    return element("li", {}, `Group ${group} splits into ${group} and ${new_group}`
+    return element("li", {}, `Shard ${group} splits into ${group} and ${new_group}`
         + (step === "electing" ? ", which elects its leader" : ""))
 }
 
@@ -62,7 +62,7 @@ function splitting({group, new_group, step}) {
 function underWay({is_paused, draining, moves, splits, waits}, replicas) {
     const drained = node => {
         const held = replicas.filter(replica => replica.node === node).length
-        return `Node ${node} is ${held ? `being drained; groups left: ${held}` : "drained, and can be removed"}.`
+        return `Node ${node} is ${held ? `being drained; shards left: ${held}` : "drained, and can be removed"}.`
     }
     return [...draining.map(node => element("li", {}, drained(node))), ...moves.map(moving),
         ...splits.map(splitting),
@@ -76,7 +76,7 @@ export class GroupsView {
         this.moves = element("ul", {class: "moves", "aria-label": "Moves"})
         this.table = element("table")
         this.element = element("div", {class: "groups"}, element("h2", {}, "Sharded tables"), this.verdict, this.moves,
-            element("div", {class: "wide", tabindex: "0", role: "region", "aria-label": "Groups by node"}, this.table))
+            element("div", {class: "wide", tabindex: "0", role: "region", "aria-label": "Shards by node"}, this.table))
         this.element.hidden = true
     }
 
@@ -99,7 +99,7 @@ export class GroupsView {
             measured(numbers.map(node => sum(on(replicas, node), field)), format), element("td", {colspan: "2"}))
         this.table.replaceChildren(
             element("thead", {}, element("tr", {},
-                ["Group", ...numbers.map(title), "Bytes", "Requests/s"].map(name =>
+                ["Shard", ...numbers.map(title), "Bytes", "Requests/s"].map(name =>
                     element("th", {scope: "col"}, name)))),
             element("tbody", {}, groups.map((group, index) => element("tr", {},
                 element("th", {scope: "row"}, String(group.group)),

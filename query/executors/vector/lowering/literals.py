@@ -112,7 +112,7 @@ def _text(value: Any, type_: Type) -> str:
     if type_.kind is Kind.FLOAT:
         return repr(float(value))  # also inf and nan, as DuckDB spells them
     if isinstance(value, datetime.date) and is_infinite(value):
-        raise NumericTooWide(f"{value} is not supported by this query: moments must be finite")
+        raise NumericTooWide(f"{value} is not supported by this query: dates and timestamps must be finite")
     if isinstance(value, datetime.datetime):
         if value.tzinfo is not None:
             value = value.astimezone(datetime.UTC)
