@@ -48,6 +48,15 @@ def resident_bytes() -> int:
     return (int(resident) - int(shared)) * os.sysconf("SC_PAGE_SIZE")
 
 
+def return_free_memory() -> None:
+    """Gives the system the free pages of malloc's heaps. By itself glibc returns only the end of each, so one small
+    block keeps all below it. Other C libraries need no such call."""
+    import ctypes
+
+    if not IS_PORTABLE and hasattr(libc := ctypes.CDLL(None), "malloc_trim"):
+        libc.malloc_trim(ctypes.c_size_t(0))
+
+
 def thread_time_s(thread_id: int) -> float:
     """The processor time of a thread that is alive. The twin only knows that of all threads together."""
     return time.process_time() if IS_PORTABLE else time.clock_gettime(time.pthread_getcpuclockid(thread_id))

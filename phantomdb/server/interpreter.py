@@ -13,10 +13,12 @@ import sys
 import threading
 from collections.abc import Callable
 from contextvars import Context
+from functools import cache
 from sys import getallocatedblocks, setswitchinterval
-from time import monotonic
+from time import monotonic, sleep, thread_time
 
 from phantomdb.core._ext.support import wraps_allocators
+from phantomdb.core.support.system import return_free_memory
 from phantomdb.server._ext import manage_arenas
 
 # Python's own thresholds cause several times as many full garbage collections while clients connect.
@@ -27,6 +29,8 @@ SUBSCRIPTION_BLOCKS = 1000  # of Python's allocator; a subscription with its Web
 HEAP_LOOK_S = 1.0  # between two counts of the blocks
 SMALL_BUDGET_BYTES, MAPPED_BYTES = 1 << 30, 1 << 20
 M_MMAP_THRESHOLD = -3  # of glibc's mallopt()
+TRIM_S = 10.0  # between two returns of free memory, at least
+TRIM_SHARE = 0.001  # of a processor, at most
 
 # Switch intervals
 STEP_S = 0.0001  # for each statement that runs
@@ -137,9 +141,26 @@ def tune_for_budget(memory_bytes: int) -> None:
         libc.mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES)
 
 
+@cache
+def _start_trimming() -> None:
+    threading.Thread(target=_trim, name="phantomdb-trim", daemon=True).start()
+
+
+def _trim() -> None:
+    """Returns free memory now and then. Each of glibc's heaps would stay as large as it has ever been, and as threads
+    take turns with the work, the sum of those peaks rises for hours."""
+    spent_s = 0.0
+    while True:
+        sleep(max(TRIM_S, spent_s / TRIM_SHARE))
+        began_s = thread_time()
+        return_free_memory()
+        spent_s = thread_time() - began_s
+
+
 def tune_for_serving() -> None:
     gc.set_threshold(*GARBAGE_THRESHOLDS)
     full_collections.is_managed = True
     tune_allocator()
+    _start_trimming()
     switch_interval.is_managed = True
     switch_interval.look()

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import gc
 import json
+import platform
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -12,6 +13,7 @@ from collections.abc import Iterator
 import pytest
 from websockets.sync.client import connect
 
+from phantomdb.core.support.system import IS_PORTABLE
 from phantomdb.server import interpreter
 from phantomdb.server.admission import slots
 from phantomdb.server.admission.quotas import Capacity
@@ -113,6 +115,23 @@ assert budget.used_bytes > 80 << 20
 del chain
 assert budget.used_bytes < 8 << 20 and (IS_PORTABLE or resident_bytes() - before < 32 << 20)"""
     subprocess.run([sys.executable, "-c", script], check=True)
+
+
+@pytest.mark.slow
+@counts_blocks
+@pytest.mark.skipif(IS_PORTABLE or platform.libc_ver()[0] != "glibc", reason="only glibc keeps such memory")
+def test_a_process_that_serves_returns_the_free_memory_between_used_blocks() -> None:
+    script = """
+import time
+from phantomdb.core.support.system import resident_bytes
+from phantomdb.server import interpreter
+blocks = [b"x" * 30_000 for _ in range(2000)]
+full, blocks = resident_bytes(), blocks[::-100]
+interpreter.TRIM_S = 0.01
+interpreter.tune_for_serving()
+while resident_bytes() > full - (40 << 20):
+    time.sleep(0.01)"""
+    subprocess.run([sys.executable, "-c", script], check=True, timeout=60)
 
 
 @pytest.mark.slow
