@@ -41,7 +41,6 @@ if TYPE_CHECKING:
 SCHEMAS = "request.graphql.schemas"  # a setting by which a remote session closes all other schemas to its GraphQL
 CACHED_TEXTS = 1000  # documents of one schema; texts by their hash
 CACHED_CHARACTERS = 100_000  # of a document; longer ones are not cached: their syntax trees are large
-CACHED_BYTES = 256 << 20  # that the documents of one schema may take, by estimate; then all are forgotten
 CACHED_VERSIONS = 4  # of the schema of one audience: transactions may see different catalogs
 CACHED_SCHEMAS = 100  # of all audiences
 
@@ -90,6 +89,7 @@ class GraphqlCache(Inherited):
 
     def __init__(self, engine: QueryEngine) -> None:
         self._fields = FieldTypes(engine)
+        self._document_bytes = engine.store.options.plan_bytes  # of one schema, by estimate; then all are forgotten
         self._mutex = threading.Lock()
         self._schemas: Bounded[tuple[Audience, Hashable], CachedSchema] = Bounded(CACHED_SCHEMAS)
         self._committed: Bounded[Audience, CachedSchema] = Bounded(CACHED_SCHEMAS)  # of the last catalog seen
@@ -111,7 +111,7 @@ class GraphqlCache(Inherited):
             cached = self._committed.put(audience, self._schema_for(session.permanent_catalog(), audience, None))
         else:
             cached = known
-        if cached.schema.cached_bytes > CACHED_BYTES:  # a client chooses how large its documents are
+        if cached.schema.cached_bytes > self._document_bytes:  # a client chooses how large its documents are
             cached.forget_documents()
         return cached
 

@@ -10,7 +10,6 @@ from graphql import get_introspection_query
 import phantomdb
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.embedded.database import Database
-from phantomdb.frontends.graphql import cache
 from phantomdb.frontends.graphql.limits import Limits
 
 pytestmark = pytest.mark.slow
@@ -67,9 +66,10 @@ def test_the_introspection_of_tools_passes_any_limits(db: Database) -> None:
     assert error_of(db, get_introspection_query(), Limits(depth=2, fields=2, cost=2)) is None
 
 
-def test_cached_documents_are_forgotten_when_they_take_too_much(db: Database, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(cache, "CACHED_BYTES", 1 << 20)
-    graphql = db.session().frontend("graphql")
-    for count in range(100, 120):
-        assert graphql.execute(f"{{ author {{ {aliases(count, 'id')} }} }}").data == {"author": []}
-    assert 0 < len(graphql._cache.latest(graphql.session, graphql.limits).documents) <= 3
+def test_cached_documents_are_forgotten_when_they_take_the_share_of_plans() -> None:
+    with phantomdb.open(":memory:", query_memory_bytes=16 << 20) as db:
+        db.sql("CREATE TABLE author (id integer PRIMARY KEY)")
+        graphql = db.session().frontend("graphql")
+        for count in range(100, 120):
+            assert graphql.execute(f"{{ author {{ {aliases(count, 'id')} }} }}").data == {"author": []}
+        assert 0 < len(graphql._cache.latest(graphql.session, graphql.limits).documents) <= 12
