@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Sequence
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb.frontends.sql._ext import KnownFields, KnownStatement, Shape, lift, lift_savepoint
 from phantomdb.query._ext.prepared import RunCounter
@@ -46,6 +46,7 @@ class KnownStatements(KnownFields):
         self._scope: object = None
         self._by_scope: Bounded[object, _Tables] = Bounded(SCOPES_MAX)
         self._scope_numbers = count()
+        self._generation = 0, 0  # see _drop_stale()
         self.follow_scope()
 
     def follow_scope(self) -> None:
@@ -96,6 +97,7 @@ class KnownStatements(KnownFields):
         """Keeps a statement by its text, or else under this key of its shape."""
         if len(text) > TEXT_CHARACTERS_MAX:
             return
+        self._drop_stale()
         if len(self.texts) + len(self.shapes) >= TEXTS_MAX:
             self.texts.clear()
             self.shapes.clear()
@@ -103,6 +105,16 @@ class KnownStatements(KnownFields):
             self.texts[text] = known
         else:
             self.shapes[shape] = known
+
+    def _drop_stale(self) -> None:
+        """Drops the statements with plans if the catalog has changed, since they can never run again, or if the shared
+        caches have shrunk, since they would hold plans beyond that share of the memory."""
+        engine = self._sql.session.engine
+        if self._generation != (generation := (engine.tables.catalogs.last_seen.version, engine.shrink_count)):
+            self._generation = generation
+            for _, _, texts, shapes in self._by_scope.values():
+                _keep_controls(texts)
+                _keep_controls(shapes)
 
     def shortcut(self, description: Description, tag: str, *, keeps_types: bool) -> Shortcut | None:
         """Returns the shortcut of a described statement that has run, by the rules of learn(). `keeps_types`: as for
@@ -176,3 +188,8 @@ class KnownStatements(KnownFields):
             return False
         self._sql.is_implicit = result is None
         return result is not None
+
+
+def _keep_controls(statements: dict[Any, KnownStatement]) -> None:
+    for key in [key for key, known in statements.items() if not known.is_control]:
+        del statements[key]

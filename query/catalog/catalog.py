@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 from msgspec.structs import replace
 
 from phantomdb.query.catalog.kinds import KINDS, duplicate_error
-from phantomdb.query.catalog.maps import PersistentMap
+from phantomdb.query.catalog.maps import BUCKET_COUNT, PersistentMap
 from phantomdb.query.catalog.objects import (
     DEFAULT_DATABASE,
     DEFAULT_SCHEMA,
@@ -74,6 +74,8 @@ IMPLIED: dict[int, CatalogObject] = {
 }
 
 VERSION_RANDOM_BITS = 64  # the low bits of `version`; a counter of changes stands above them
+# A catalog's memory: the lists of its maps; for each object a place in its scope's list and its entries in the maps.
+MAPS_BYTES, LISTED_BYTES, ENTRY_BYTES = 10_000, 8, 200
 
 _Name = tuple[int, str]  # (scope, name); the scope is a schema, for schemas a database, and for databases 0
 _ROLES = -1  # the scope of roles
@@ -158,6 +160,12 @@ class Catalog:
         self._names = PersistentMap(names.items())
         self._scopes = PersistentMap(scopes.items())  # the ids in each; catalogs share the lists
         self._users = PersistentMap(users.items())
+
+    def bytes_beside(self, other: Catalog) -> int:
+        """About the memory that the two do not share: little if one is derived from the other, and all maps if one was
+        loaded from the store."""
+        own_part = self.objects.distance(other.objects) / BUCKET_COUNT
+        return MAPS_BYTES + int(len(self.objects) * (LISTED_BYTES + own_part * ENTRY_BYTES))
 
     # ---------------------------------------------------------------- by id
 

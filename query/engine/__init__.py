@@ -116,6 +116,7 @@ class QueryEngine:
         self.limits = account.Limits.of(store.options)
         account.assume(self.limits)
         self.plan_bytes = 0  # about what the plans in the shared caches take
+        self.shrink_count = 0  # by which a session sees that its own plans must go, too
         self.parts_lock = threading.RLock()
         self.functions: ProgramFunctions | None = None  # python_functions/registration.py sets it
         self.app: Application | None = None  # it sets this itself
@@ -238,6 +239,7 @@ class QueryEngine:
 
     def shrink_caches(self) -> None:
         self.plan_bytes = 0
+        self.shrink_count += 1
         if (vector := self._vector) is not None:
             vector.forget_queries()
         for shared in list(self._shared.values()):

@@ -380,13 +380,24 @@ class PreparedQueries(SharedCache):
         # (id of the source object, kind of entry) -> (source object, entry)
         self._cache: Bounded[tuple[int, Hashable], tuple[object, Any]] = Bounded(PREPARED_QUERIES)
         self._newest: deque[PreparedQuery] = deque()
+        self._counted: Bounded[int, None] = Bounded(PREPARED_QUERIES)  # the versions of catalogs
+        self._last_counted: Catalog | None = None
 
     def clear(self) -> None:
         self._cache.clear()
         self._newest = deque()
 
+    def _count(self, catalog: Catalog) -> None:
+        """Charges the share of plans for a catalog, which its plans keep alive long after the next definition."""
+        before, self._last_counted = self._last_counted, catalog
+        if before is not None and before.version != catalog.version:
+            self.engine.count_plan(catalog.bytes_beside(before))
+        self._counted.put(catalog.version, None)
+
     def of(self, query: plan.Query, catalog: Catalog) -> PreparedQuery:
         """The prepared query, from the cache if the same `query` object came before."""
+        if catalog.version not in self._counted:
+            self._count(catalog)
         cached: PreparedQuery | None = self._cached(query, "query")
         if cached is not None and cached.is_for(catalog):
             return cached
@@ -402,6 +413,8 @@ class PreparedQueries(SharedCache):
 
     def change(self, statement: plan.Change, catalog: Catalog, *, is_for_vector: bool = False) -> ChangeProgram:
         """The program of a change, from the cache if possible. `is_for_vector`: that executor will run its query."""
+        if catalog.version not in self._counted:
+            self._count(catalog)
         kind = "vector change" if is_for_vector else "change"
         cached: tuple[Catalog, ChangeProgram] | None = self._cached(statement, kind)
         if cached is None or (cached[0] is not catalog and cached[0].version != catalog.version):

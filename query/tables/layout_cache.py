@@ -24,6 +24,7 @@ class LayoutCache:
         self.use_large_values = use_large_values
         self._layouts: dict[int, TableLayout] = {}
         self.rules: dict[tuple[int, bool], Any] = {}  # of rules.rules_of
+        self.rules_version = 0  # of the newest stored catalog that any were made for
         self.references: dict[tuple[int, str], Any] = {}  # of constraints.reference_of
         self.counts: dict[int, RowCounts] = {}  # by table; by database, the sums of the tables that were removed
         self._removing, self._remove_at = threading.Lock(), SPARE_TABLES

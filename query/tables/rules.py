@@ -61,6 +61,9 @@ def rules_of(layouts: LayoutCache, catalog: Catalog, table: int, *, fires_trigge
     UndefinedTable."""
     rules: TableRules | None = layouts.rules.get((table, fires_triggers))
     if rules is None or rules.catalog.version != catalog.version:
+        if layouts.rules_version < catalog.stored_version:  # else each table would keep another old catalog alive
+            layouts.rules_version = catalog.stored_version
+            layouts.rules.clear()
         rules = layouts.rules[table, fires_triggers] = TableRules(layouts, catalog, table, fires_triggers)
     return rules
 
