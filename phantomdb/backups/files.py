@@ -6,17 +6,21 @@ A name ends with the size of the file, so a listing shows an upload that broke o
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from mmap import ACCESS_READ, mmap
+from os import SEEK_END
+from shutil import copyfileobj
 from tempfile import SpooledTemporaryFile
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
+from typing import IO, TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
 
 import lz4.frame
 import msgspec
+from msgspec.msgpack import decode
 
 from phantomdb.core._ext.storage import crc32c_of
-from phantomdb.core.errors import CorruptionError, NewerFormat
-from phantomdb.core.storage.commits import Commit
+from phantomdb.core.errors import CorruptionError, NewerFormat, StorageError
+from phantomdb.core.storage.commits import Commit, Write
 from phantomdb.core.storage.options import StoredValue
 from phantomdb.core.storage.stored_options import StoredOptions
 from phantomdb.query.memory_account import claim_for
@@ -27,12 +31,14 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 MAGIC, VERSION = b"PHBK", 4
 HEAD_BYTES = 9  # these two, and the checksum
-PIECE_BYTES = 8 << 20  # that are read at a time. A file of more than two is not made in memory
+PIECE_BYTES = 8 << 20  # that are read at a time. A file of more than two is not held in memory
 BASE: Final = "base"
 PART: Final = "part"
 CHANGES: Final = "changes"
 CLAIM: Final = "claim"
 BACKLOG_RUN: Final = 1 << 32  # its parts hold Changes
+_LENGTH_BYTES = {0xC4: 1, 0xC5: 2, 0xC6: 4, 0xDC: 2, 0xDD: 4}  # after MessagePack's tags of binaries and long arrays
+_decode_write: Callable[[memoryview], Write] = msgspec.msgpack.Decoder(Write).decode
 _NAME = re.compile(
     r"([0-9a-f]{16})-(base|part|changes|claim)-(\d{20})-(\d{20})-(\d{1,12})-(\d{1,12})(\.tmp)?", re.ASCII
 )
@@ -65,6 +71,11 @@ class Head(msgspec.Struct, omit_defaults=True):
 class Changes(msgspec.Struct):
     format: int  # of the folder; a definition among the commits may have raised it
     commits: list[Commit]
+
+
+class _RawChanges(msgspec.Struct):
+    format: int
+    commits: list[tuple[int, list[tuple[int, msgspec.Raw]]]]
 
 
 class Owner(msgspec.Struct, frozen=True):
@@ -115,21 +126,35 @@ def encoded(file: File, label: Label, content: object) -> tuple[File, Content]:
     version = 2  # earlier releases read all that they can
     if isinstance(content, Head) and content.runs:
         version = 4 if content.since else 3
-    claim, checksum = claim_for("backup"), _first_checksum(file)
+    checksum = _first_checksum(file)
+    with _temporary() as out:
+        out.write(bytes(HEAD_BYTES))
+        for piece in _compressed(_packed(label, content)):
+            checksum = crc32c_of(piece, checksum)
+            out.write(piece)
+        out.seek(0)
+        out.write(MAGIC + bytes((version,)) + checksum.to_bytes(4, "big"))
+        data = _content_of(out)
+    return file._replace(size=len(data)), data
+
+
+@contextmanager
+def _temporary() -> Iterator[IO[bytes]]:
+    """A file that stays in memory while it is small. Raises OutOfQueryMemory if a large one finds no room."""
+    claim = claim_for("backup")
     try:
-        with SpooledTemporaryFile(2 * PIECE_BYTES, dir=claim.folder) as out:
-            out.write(bytes(HEAD_BYTES))
-            for piece in _compressed(_packed(label, content)):
-                checksum = crc32c_of(piece, checksum)
-                out.write(piece)
-            size = out.tell()
-            out.seek(0)
-            out.write(MAGIC + bytes((version,)) + checksum.to_bytes(4, "big"))
-            out.seek(0)
-            data = out.read() if size <= 2 * PIECE_BYTES else mmap(out.fileno(), 0, access=ACCESS_READ)
+        with SpooledTemporaryFile(2 * PIECE_BYTES, dir=claim.folder) as file:
+            yield file
+    except StorageError:  # of a place
+        raise
     except OSError as error:
         raise claim.file_error(error.errno or 0) from None
-    return file._replace(size=size), data
+
+
+def _content_of(file: IO[bytes]) -> Content:
+    size = file.seek(0, SEEK_END)
+    file.seek(0)
+    return file.read() if size <= 2 * PIECE_BYTES else mmap(file.fileno(), 0, access=ACCESS_READ)
 
 
 def _packed(label: Label, content: object) -> Iterator[bytes]:
@@ -171,36 +196,65 @@ def _damaged(place: Place, file: File) -> CorruptionError:
     return CorruptionError("a file of the backup is damaged", path=f"{place.name}/{file.name}")
 
 
-def require_intact(place: Place, file: File) -> None:
-    """Reads a file of this release piece by piece. Raises CorruptionError, FileMissing or StorageError."""
+def _checked_version(place: Place, file: File, take: Callable[[bytes], object]) -> int:
+    """Reads a file piece by piece, passes each piece of its body to `take`, and returns its version. Raises
+    CorruptionError, FileMissing or StorageError."""
     piece = place.read(file.name, 0, PIECE_BYTES)
-    head, checksum, size = piece[:HEAD_BYTES], crc32c_of(piece[HEAD_BYTES:], _first_checksum(file)), len(piece)
+    head, checksum, size = piece[:HEAD_BYTES], crc32c_of(body := piece[HEAD_BYTES:], _first_checksum(file)), len(piece)
+    take(body)
     while len(piece) == PIECE_BYTES:
-        piece = place.read(file.name, size, PIECE_BYTES)
+        take(piece := place.read(file.name, size, PIECE_BYTES))
         checksum, size = crc32c_of(piece, checksum), size + len(piece)
-    if not (_is_head(head, checksum) and 1 < head[4] <= VERSION):
+    if not _is_head(head, checksum):
+        raise _damaged(place, file)
+    return head[4]
+
+
+def require_intact(place: Place, file: File) -> None:
+    """Reads a file of this release. Raises CorruptionError, FileMissing or StorageError."""
+    if not 1 < _checked_version(place, file, len) <= VERSION:
         raise _damaged(place, file)
 
 
 def read(place: Place, file: File, kind: type[T]) -> tuple[Label | None, T]:
-    """Returns a file's label and content; a file of version 1 has no label. Raises CorruptionError, NewerFormat,
-    FileMissing or StorageError."""
-    data, path = place.read(file.name), f"{place.name}/{file.name}"
-    if _is_head(data, crc32c_of(body := data[HEAD_BYTES:], _first_checksum(file))):
-        if data[4] > VERSION:
-            raise NewerFormat(path=path)
+    """Returns a file's label and content; a file of version 1 has no label. A large one is mapped from a temporary
+    file, and the writes of its commits can be read only once. Raises CorruptionError, NewerFormat, FileMissing,
+    StorageError or OutOfQueryMemory."""
+    with _temporary() as body, _temporary() as unpacked:
+        if (version := _checked_version(place, file, body.write)) > VERSION:
+            raise NewerFormat(path=f"{place.name}/{file.name}")
+        body.seek(0)
         try:
-            return _decoded(data[4], lz4.frame.decompress(body), kind)
-        except (RuntimeError, msgspec.DecodeError):
-            pass
-    raise _damaged(place, file)
+            copyfileobj(lz4.frame.LZ4FrameFile(body), unpacked)
+        except (RuntimeError, EOFError):
+            raise _damaged(place, file) from None
+        packed = _content_of(unpacked)
+    try:
+        label, content = (None, packed) if version == 1 else decode(packed, type=tuple[Label, msgspec.Raw])
+        if kind is not Changes or isinstance(packed, bytes):
+            return label, decode(content, type=kind)
+        raw = decode(content, type=_RawChanges)
+    except msgspec.DecodeError:
+        raise _damaged(place, file) from None
+    commits: Any = [
+        (timestamp, [(prefix, _writes_in(memoryview(writes), place, file)) for prefix, writes in keyspaces])
+        for timestamp, keyspaces in raw.commits
+    ]
+    return label, cast("T", Changes(raw.format, commits))
 
 
-def _decoded(version: int, packed: bytes, kind: type[T]) -> tuple[Label | None, T]:
-    if version == 1:
-        return None, msgspec.msgpack.decode(packed, type=kind)
-    label, content = msgspec.msgpack.decode(packed, type=tuple[Label, msgspec.Raw])
-    return label, msgspec.msgpack.decode(content, type=kind)
+def _writes_in(array: memoryview, place: Place, file: File) -> Iterator[Write]:
+    """Decodes an array of writes one by one. Each is an array of three binaries or nils, which gives its end."""
+    at = 1 + _LENGTH_BYTES.get(array[0], 0)
+    try:
+        while (start := at) < len(array):
+            at += 1
+            for _ in range(3):
+                width = _LENGTH_BYTES.get(array[at], 0)
+                at += 1 + width + int.from_bytes(array[at + 1 : at + 1 + width])
+            yield _decode_write(array[start:at])
+    except (IndexError, msgspec.DecodeError):
+        raise _damaged(place, file) from None
 
 
 def read_label(place: Place, file: File) -> Label | None:
