@@ -87,7 +87,7 @@ export class Connection {
       const { session, settings } = this;
       // All callers share the session, so it is a borrowed one: it keeps nobody's numbers for currval().
       const greeting = {
-        version: VERSION, key, database, unreachable, ...identity,
+        version: VERSION, key, database, unreachable, parts: true, ...identity,
         ...(session && { session, settings, borrowed: true }),
       };
       const about = (await this.ask(0, "hello", [greeting]))[1] as About;

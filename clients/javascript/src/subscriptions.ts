@@ -8,6 +8,7 @@ import { objectOf, responseOf, type GraphqlResult, type Row, type Speaker } from
 const WAIT_S = 30; // the longest wait of one request, which is then repeated
 const INTERRUPTED = "the subscription was interrupted: subscribe again, with its last `token` as `since`";
 const OF_COMMITS = ["changes", "notifications", "watch"]; // their last argument is the commit to begin after
+const IN_PARTS = ["changes", "consumer", "watch"]; // all parts of a large commit but the last end with true
 
 /** Iterate over it with `for await`; it ends with the loop. */
 export type Subscription<T> = AsyncGenerator<T, void, void>;
@@ -55,11 +56,12 @@ export interface KeyBatch {
   changes: { key: Uint8Array; value: Uint8Array | null; stop: Uint8Array | null }[];
 }
 
-/** Yields each item with the server's description of the subscription. After a lost connection it subscribes again with
- * `parts`, in which `move` records each position that the server gives while there is no item. */
+/** Yields each item with the server's description of the subscription, and the items that began its commit. After a
+ * lost connection it subscribes again with `parts`, in which `move` records each position that the server gives while
+ * there is no item. */
 async function* subscribed(
   pool: Pool, kind: string, parts: unknown[], move?: (position: unknown) => void,
-): AsyncGenerator<[any, any], void, void> {
+): AsyncGenerator<[any, any, any[]], void, void> {
   for (let isOver = false, mayStartOver = true; !isOver;) {
     let connection: Connection | undefined;
     const wasClosed = pool.isClosed;
@@ -72,9 +74,10 @@ async function* subscribed(
       if (start !== undefined) move?.(start);
       if (kind === "graphql") mayStartOver = about as boolean;
       if (kind === "documents" && about !== null) move?.(about);
-      while (!isOver) {
+      for (const earlier: unknown[] = []; !isOver;) {
         const [, item, isLast, position] = await connection.call("item", [number, WAIT_S]);
-        if (item !== null) yield [item, about];
+        if (IN_PARTS.includes(kind) && (item as unknown[] | null)?.at(-1) === true) earlier.push(item);
+        else if (item !== null) yield [item, about, earlier.splice(0)];
         else if (position !== undefined && position !== null) move?.(position);
         isOver = isLast as boolean;
       }
@@ -100,28 +103,28 @@ export async function* live<R>(pool: Pool, text: string, parameters: unknown): S
   }
 }
 
-/** The items of a kind whose position is a commit. Each begins with its timestamp. */
-async function* commits(pool: Pool, kind: string, parts: unknown[]): AsyncGenerator<any, void, void> {
+/** The items of each commit, for a kind whose position is a commit. Each item begins with its timestamp. */
+async function* commits(pool: Pool, kind: string, parts: unknown[]): AsyncGenerator<any[], void, void> {
   const move = (timestamp: unknown): void => { parts[parts.length - 1] = timestamp; };
-  for await (const [item] of subscribed(pool, kind, parts, move)) {
+  for await (const [item, , earlier] of subscribed(pool, kind, parts, move)) {
     move(item[0]);
-    yield item;
+    yield [...earlier, item];
   }
 }
 
-function rowBatchOf([timestamp, definitions, changed]: any): RowBatch {
+function rowBatchOf(items: any[]): RowBatch {
   return {
-    timestamp,
-    changes: changed.map(([id, key, old, now]: [number, unknown[], unknown[] | null, unknown[] | null]) => {
+    timestamp: items[0][0],
+    changes: items.flatMap(([, definitions, changed]) => changed.map(([id, key, old, now]: any[]) => {
       const [, table, columns] = definitions.find(([number]: [number]) => number === id);
       const names = columns.map(([name]: [string]) => name);
       return { table, key, old: old && objectOf(names, old), new: now && objectOf(names, now) };
-    }),
+    })),
   };
 }
 
 export async function* changes(pool: Pool, tables: string[] | null, since: unknown): Subscription<RowBatch> {
-  for await (const item of commits(pool, "changes", [tables, since])) yield rowBatchOf(item);
+  for await (const items of commits(pool, "changes", [tables, since])) yield rowBatchOf(items);
 }
 
 /** After a lost connection the server begins at the stored position again, so batches that were seen are skipped. */
@@ -129,8 +132,8 @@ export async function* consumed(
   pool: Pool, database: Speaker, name: string, tables: string[] | null, since: unknown,
 ): Subscription<ConsumerBatch> {
   let seen: number | bigint = 0;
-  for await (const item of commits(pool, "consumer", [name, tables, since])) {
-    const batch = rowBatchOf(item);
+  for await (const items of commits(pool, "consumer", [name, tables, since])) {
+    const batch = rowBatchOf(items);
     if (batch.timestamp <= seen) continue;
     seen = batch.timestamp;
     const ack = async (txn = database): Promise<void> => {
@@ -141,14 +144,15 @@ export async function* consumed(
 }
 
 export async function* notifications(pool: Pool, channels: string[]): Subscription<Notification> {
-  for await (const [, sent] of commits(pool, "notifications", [channels, null])) {
+  for await (const [[, sent]] of commits(pool, "notifications", [channels, null])) {
     for (const [channel, payload, sender, timestamp] of sent) yield { channel, payload, sender, timestamp };
   }
 }
 
 export async function* keyBatches(pool: Pool, since: unknown): Subscription<KeyBatch> {
-  for await (const [timestamp, written] of commits(pool, "watch", [since])) {
-    yield { timestamp, changes: written.map(([key, value, stop]: unknown[]) => ({ key, value, stop })) };
+  for await (const items of commits(pool, "watch", [since])) {
+    const changes = items.flatMap(([, written]) => written).map(([key, value, stop]) => ({ key, value, stop }));
+    yield { timestamp: items[0][0], changes };
   }
 }
 

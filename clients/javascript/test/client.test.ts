@@ -292,6 +292,19 @@ test("subscriptions", async () => {
   await events.return();
 });
 
+test("a large commit comes in parts, and is one batch", async () => {
+  await db.sql("CREATE TABLE wide (id int PRIMARY KEY, body text)");
+  const changes = db.changes(["wide"]);
+  const { first } = await subscribe(changes);
+  const call = mock.method(Connection.prototype, "call");
+  await db.sql("INSERT INTO wide SELECT n, repeat('x', 50000) FROM generate_series(1, 100) n");
+  const keys = (await first).value!.changes.map(({ key }) => key![0]);
+  assert.deepEqual(keys, Array.from({ length: 100 }, (_, n) => n + 1));
+  assert.ok(call.mock.calls.filter((one) => one.arguments[0] === "item").length > 1);
+  call.mock.restore();
+  await changes.return();
+});
+
 test("a statement is stopped by its signal", async () => {
   const numbers = "generate_series(1, 3000000)";
   const slow = `SELECT count(*) FROM ${numbers} x, ${numbers} y WHERE (x + y) % 7 = 1`;
