@@ -77,6 +77,7 @@ from phantomdb.query.errors import (
     WrongObjectType,
 )
 from phantomdb.query.explain.measured import measured_plan
+from phantomdb.query.feeds.parts import BatchParts
 from phantomdb.query.frontends.interfaces import (
     Connection,
     Conversation,
@@ -362,6 +363,7 @@ __all__ = [  # noqa: RUF022
     "FeedLost",
     # Subscriptions
     "Subscription",
+    "BatchParts",
     "LiveUpdate",
     "LiveCall",
     "BoundQuery",

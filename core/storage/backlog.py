@@ -41,7 +41,7 @@ class Backlog(NamedTuple):
 
 
 @contextmanager
-def backlog_of(store: Store, until: int, new_batch: NewBatch = list) -> Iterator[Backlog]:
+def backlog_of(store: Store, until: int, new_batch: NewBatch) -> Iterator[Backlog]:
     """What the consumers had not acknowledged at `until`, a snapshot that the caller holds. Inside the block the store
     can be read as of `since`. Consumers that are lost or too far behind are left out, with a warning."""
     since, left = until, max(store.options.consumer_lag_bytes, BACKLOG_BYTES)
@@ -111,9 +111,9 @@ def _begin_history(store: Store, timestamp: int, kept_ts: int) -> None:
     store.control.collectable(0, 0, 0, kept_ts)
 
 
-def copy_with_backlog(source: Store, until: int, prefixes: Iterable[int], target: Store) -> None:
+def copy_with_backlog(source: Store, until: int, prefixes: Iterable[int], target: Store, new_batch: NewBatch) -> None:
     """Fills a store of new_store() with these keyspaces as of `until`, a snapshot that the caller holds."""
-    with backlog_of(source, until) as backlog:
+    with backlog_of(source, until, new_batch) as backlog:
         for prefix in sorted(prefixes):
             with KeySpace(source.engine, prefix).snapshot_at(backlog.since if prefix in KEYSPACES else until) as rows:
                 target.ingest(prefix, rows.scan())

@@ -21,6 +21,7 @@ from phantomdb.core.storage.verification import Verification
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.disk import FileSystem
+    from phantomdb.core.storage.feed import NewBatch
     from phantomdb.core.storage.store import Store
 
 
@@ -31,11 +32,12 @@ def copy_to_folder(
     as_of: AsOf = None,
     *,
     link: bool = False,
+    new_batch: NewBatch = list,
 ) -> None:
     """Creates a database at `path`; see Store.checkpoint."""
     files, target = files_of_copies(store), os.path.abspath(os.fspath(path))
     with store.use(), _held(store, as_of) as snapshot, building(files, target):
-        _copy(store, files, target, since, snapshot, link=link)
+        _copy(store, files, target, since, snapshot, link=link, new_batch=new_batch)
         if not link:
             _verify(store, files, target)
 
@@ -86,12 +88,13 @@ def _copy(
     snapshot: Snapshot | None,
     *,
     link: bool,
+    new_batch: NewBatch = list,
 ) -> None:
     as_of_ts = None if snapshot is None else snapshot.timestamp
     if not store.engine.has_rules:
         take_files(store, files, target, link=link, since=since, as_of_ts=as_of_ts)
     if store.engine.has_rules:  # tables may have begun to move meanwhile
         discard(files, target)
-        copy_rows(store, files, target, as_of_ts)
+        copy_rows(store, files, target, as_of_ts, new_batch)
     write_api_keys(files, target, store.api_keys())
     begin_history(files, target, database_of(store))

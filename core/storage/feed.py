@@ -39,7 +39,7 @@ class Batch(NamedTuple):
     """The writes of one transaction, in order. `timestamp` is the token to resume from."""
 
     timestamp: int
-    changes: tuple[Change, ...]
+    changes: Sequence[Change]
 
 
 class Feed(Protocol):
@@ -66,7 +66,9 @@ class Feed(Protocol):
 class RemoteLog(Protocol):
     """A store whose log only another process can read."""
 
-    def remote_feed(self, prefix: int, from_ts: int | None, most_batch_bytes: int, wanted: Wanted) -> Feed: ...
+    def remote_feed(
+        self, prefix: int, from_ts: int | None, most_batch_bytes: int, wanted: Wanted, new_batch: NewBatch
+    ) -> Feed: ...
 
 
 def open_feed(
@@ -85,7 +87,7 @@ def open_feed(
     store.check_usable()
     most_batch_bytes = most_batch_bytes or MOST_BATCH_BYTES
     if isinstance(store, RemoteLog):
-        return store.remote_feed(prefix, from_ts, most_batch_bytes, wanted)
+        return store.remote_feed(prefix, from_ts, most_batch_bytes, wanted, new_batch)
     if prefix == ROWS_PREFIX and prefixes is None:
         prefixes = _WantedIds(store, wanted)
     open_own = partial(_own_cursor, store, prefix, from_ts, most_batch_bytes, prefixes, new_batch)
@@ -125,11 +127,15 @@ def _own_cursor(
         cursor.close()
 
 
-def batches_of(cursor: Feed, timeout_s: float | None) -> Iterator[Batch]:
+def batches_of(
+    cursor: Feed,
+    timeout_s: float | None,
+    changes_of: Callable[[Writes], Sequence[Change]] = lambda writes: tuple(starmap(Change, writes)),
+) -> Iterator[Batch]:
     """The commits_of() the cursor, as programs get them."""
     with closing(commits_of(cursor, timeout_s)) as commits:
         for timestamp, writes in commits:
-            yield Batch(timestamp, tuple(starmap(Change, writes)))
+            yield Batch(timestamp, changes_of(writes))
 
 
 def commits_of(cursor: Feed, timeout_s: float | None) -> Generator[tuple[int, Writes]]:

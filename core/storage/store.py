@@ -40,7 +40,7 @@ from phantomdb.core.support.standard_files import hold_standard_files
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.sstable import TableHandle
     from phantomdb.core._ext.storage.transactions import TransactionCore
-    from phantomdb.core.storage.feed import Batch, Feed
+    from phantomdb.core.storage.feed import Batch, Feed, NewBatch
     from phantomdb.core.storage.memory_disk import MemoryDisk
     from phantomdb.core.storage.shared_threads import SharedThreads
     from phantomdb.core.storage.verification import Progress
@@ -347,12 +347,14 @@ class Store(StoreFiles):
         since: str | os.PathLike[str] | None = None,
         as_of: AsOf = None,
         link: bool = False,
+        new_batch: NewBatch = list,
     ) -> None:
         """Copies the store, as it is now or was at `as_of`, into a new or empty folder, and checks the copy. It shares
-        files with the earlier copy `since`, or with `link`, unchecked, with this store."""
+        files with the earlier copy `since`, or with `link`, unchecked, with this store. `new_batch`, as in open_feed(),
+        is for the commits that consumers of sharded tables have yet to read."""
         from phantomdb.core.storage.copying import copy_to_folder
 
-        copy_to_folder(self, path, since, as_of, link=link)
+        copy_to_folder(self, path, since, as_of, link=link, new_batch=new_batch)
 
     def verify(self, progress: Progress | None = None) -> dict[str, int]:
         """Checks every byte of the files, and returns counts of what it has read. Raises CorruptionError."""

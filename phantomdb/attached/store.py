@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from phantomdb.core._ext.storage.transactions import TransactionCore
-    from phantomdb.core.storage.feed import Feed, Wanted
+    from phantomdb.core.storage.feed import Feed, NewBatch, Wanted
     from phantomdb.core.storage.verification import Progress
     from phantomdb.query._ext.rows import PieceCache
 
@@ -190,8 +190,10 @@ class AttachedStore(Store):
                 check()
         return count
 
-    def remote_feed(self, prefix: int, from_ts: int | None, most_batch_bytes: int, wanted: Wanted) -> Feed:
-        return self._feeds.open(prefix, from_ts, most_batch_bytes, wanted)
+    def remote_feed(
+        self, prefix: int, from_ts: int | None, most_batch_bytes: int, wanted: Wanted, new_batch: NewBatch
+    ) -> Feed:
+        return self._feeds.open(prefix, from_ts, most_batch_bytes, wanted, new_batch)
 
     def keep_changes(self, position: int, transaction: KeyTransaction) -> bool:
         """The owner does not learn of it, and keeps what `retention_s` and open feeds need."""

@@ -20,7 +20,7 @@ from phantomdb.core.storage.commits import Commits, snapshot_of
 from phantomdb.core.storage.history import History, branch, history_of
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.query.catalog.keys import CATALOG_PREFIX
-from phantomdb.query.tables.changes import spilling_batch
+from phantomdb.query.memory.commits import spilling_batch
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import Store

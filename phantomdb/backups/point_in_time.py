@@ -18,6 +18,7 @@ from phantomdb.core.storage.limits import FORMAT_REPLICATED
 from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.timestamps import moment_of, timestamp_of
 from phantomdb.core.storage.verification import verify_store
+from phantomdb.query.memory.commits import spilling_batches
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import Store
@@ -60,7 +61,7 @@ def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -
             ):
                 restored.raise_format(store.format if store.format > FORMAT_REPLICATED else 0)
                 prefixes = {*PREFIXES} - {stored_options.PREFIX}  # that is a cluster's; the new database has its own
-                copy_with_backlog(store, held.timestamp, prefixes, restored)
+                copy_with_backlog(store, held.timestamp, prefixes, restored, spilling_batches(store))
         except SnapshotTooOld:
             oldest = moment_of(source.stats()["oldest_readable_ts"])
             raise SnapshotTooOld(

@@ -45,7 +45,7 @@ from phantomdb.core.storage.sharding.pages import groups_of
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS
 from phantomdb.core.storage.timestamps import clock_ts
 from phantomdb.query.errors import OutOfQueryMemory
-from phantomdb.query.tables.changes import spilling_batch
+from phantomdb.query.memory.commits import spilling_batch
 
 if TYPE_CHECKING:
     from phantomdb.backups.places import Place

@@ -15,11 +15,11 @@ from phantomdb.client.sources import Api, Method, method
 from phantomdb.client.streams import (
     Feed,
     GraphqlFeed,
+    KeyFeed,
     LiveFeed,
     NotificationFeed,
     RemoteSubscription,
     changes_feed,
-    keys_feed,
 )
 from phantomdb.client.transactions import Transaction
 from phantomdb.core.storage.transactions import Isolation
@@ -113,7 +113,7 @@ class DatabaseMethods(QueryMethods):
     compact, verify = method(Database.compact, maintenance.compact), method(Database.verify, maintenance.verify)
     stats, outcome = method(Database.stats, maintenance.stats), method(maintenance.outcome, maintenance.outcome)
     live, subscribe = _feed(Database.live, LiveFeed), _feed(Database.subscribe, GraphqlFeed)
-    listen, watch = _feed(Database.listen, NotificationFeed), _feed(Database.watch, keys_feed)
+    listen, watch = _feed(Database.listen, NotificationFeed), _feed(Database.watch, KeyFeed)
     if not TYPE_CHECKING:  # type checkers take the overloads from ChangeMethods
         changes = _feed(Database.changes, changes_feed)
 

@@ -170,6 +170,26 @@ class GraphqlFeed(Feed[GraphqlResponse]):
         return response_of(item)
 
 
+class _Parts(Generic[T]):
+    """Joins the parts in which a large batch comes. `part_of` gives the timestamp of an item, its changes, and whether
+    the batch has more. Each subscription needs a new one."""
+
+    def __init__(
+        self, part_of: Callable[[Any], tuple[int, Iterable[Any], bool]], batch_of: Callable[[int, Any], T]
+    ) -> None:
+        self._part_of, self._batch_of = part_of, batch_of
+        self._changes: list[object] = []
+
+    def add(self, item: list[object]) -> T | None:
+        """Returns the batch once it is whole."""
+        timestamp, changes, has_more = self._part_of(item)
+        self._changes += changes
+        if has_more:
+            return None
+        batch, self._changes = self._batch_of(timestamp, tuple(self._changes)), []
+        return batch
+
+
 class CommitFeed(Feed[T]):
     """Its position is the timestamp of a commit, and the last of its arguments."""
 
@@ -190,20 +210,15 @@ class CommitFeed(Feed[T]):
         return batch
 
 
-class _RowParts:
-    """Joins the parts in which a large batch of row changes comes. Each subscription needs a new one."""
+class KeyFeed(CommitFeed[Batch]):
+    """The changes of keys."""
 
-    def __init__(self) -> None:
-        self._changes: list[RowChange] = []
+    def __init__(self, from_ts: int | None, *, timeout_s: float | None) -> None:
+        super().__init__(("watch",), from_ts, _Parts(_key_part_of, Batch).add, timeout_s)
 
-    def add(self, item: list[object]) -> RowBatch | None:
-        """Returns the batch once it is whole."""
-        timestamp, changes, has_more = _row_part_of(item)
-        self._changes += changes
-        if has_more:
-            return None
-        batch, self._changes = RowBatch(timestamp, tuple(self._changes)), []
-        return batch
+    async def subscribe(self, connection: Connection) -> int:
+        self._batch_of = _Parts(_key_part_of, Batch).add
+        return await super().subscribe(connection)
 
 
 class RowFeed(CommitFeed[RowBatch]):
@@ -211,10 +226,10 @@ class RowFeed(CommitFeed[RowBatch]):
     the past."""
 
     def __init__(self, tables: list[str] | None, since: int | None, timeout_s: float | None) -> None:
-        super().__init__(("changes", tables), since, _RowParts().add, timeout_s)
+        super().__init__(("changes", tables), since, _Parts(_row_part_of, RowBatch).add, timeout_s)
 
     async def subscribe(self, connection: Connection) -> int:
-        self._batch_of = _RowParts().add
+        self._batch_of = _Parts(_row_part_of, RowBatch).add
         if self.position is not None:
             return await super().subscribe(connection)
         position = await value_of(connection, "timestamp")
@@ -237,7 +252,7 @@ class ConsumerFeed(Feed[ConsumerBatch[R]]):
         return super().of(owner)
 
     async def subscribe(self, connection: Connection) -> int:
-        since, self._parts = self.position or self._since, _RowParts()
+        since, self._parts = self.position or self._since, _Parts(_row_part_of, RowBatch)
         answer = await connection.call("subscribe", "consumer", self._name, self._tables, since)
         return Subscribed.of(answer).subscription
 
@@ -251,10 +266,6 @@ class ConsumerFeed(Feed[ConsumerBatch[R]]):
     def read(self, item: Any) -> ConsumerBatch[R] | None:
         batch = self._parts.add(item)
         return None if batch is None else ConsumerBatch(*batch, self._name, self._database, self._source)
-
-
-def keys_feed(from_ts: int | None, *, timeout_s: float | None) -> Feed[Batch]:
-    return CommitFeed(("watch",), from_ts, batch_of, timeout_s)
 
 
 def changes_feed(
@@ -383,9 +394,9 @@ class RemoteChangeStream(_Blocking[dict[str, Any]]):
         return self._next(self._await_s)
 
 
-def batch_of(message: list[Any]) -> Batch:
-    timestamp, changes = message
-    return Batch(timestamp, tuple([Change(*change) for change in changes]))
+def _key_part_of(message: list[Any]) -> tuple[int, list[Change], bool]:
+    timestamp, changes, *has_more = message
+    return timestamp, [Change(*change) for change in changes], bool(has_more)
 
 
 def live_update_of(message: list[Any]) -> LiveUpdate:

@@ -326,8 +326,10 @@ class Database(Resource, SessionMethods):
         `since` has are shared with that one. With `link` the files are shared with the database by hard links, and not
         checked: that is quick at any size, but no protection against a bad disk. A database in memory is saved to the
         disk in this way."""
+        from phantomdb.query.memory.commits import spilling_batches
+
         self._instance.give_back_numbers()  # or the sequences of the copy would skip what is reserved here
-        self.store.checkpoint(path, since, as_of, link)
+        self.store.checkpoint(path, since, as_of, link, spilling_batches(self.store))
 
     def copy(
         self, /, path: str | os.PathLike[str] = MEMORY, *, as_of: AsOf = None, **options: Unpack[OptionArguments]

@@ -281,4 +281,6 @@ class SessionMethods(QueryMethods, ChangeMethods["ChangeStream", "ConsumerStream
     def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> Iterator[Batch]:
         """Yields committed batches in commit order: those after `from_ts` (default: now), then new ones as they are
         committed. Ends after `timeout_s` without a commit; None waits forever."""
-        return self._readable_store().watch(from_ts, timeout_s=timeout_s)
+        from phantomdb.query.memory.commits import watch_keys
+
+        return watch_keys(self._readable_store(), from_ts, timeout_s)

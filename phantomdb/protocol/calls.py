@@ -39,7 +39,10 @@ class Greeting(TypedDict, total=False):
     ]
     arrow: Annotated[Flag, "from 10,000 rows on, each page may be bytes: a stream in Arrow's IPC format"]
     json_text: Annotated[Flag, "results have the [stored text](../formats.md#json) of `json`, not documents"]
-    parts: Annotated[Flag, "a large batch of `changes` comes as several items; all but the last end with true"]
+    parts: Annotated[
+        Flag,
+        "a large commit of `changes`, `consumer` or `watch` comes as several items; all but the last end with true",
+    ]
     session: Annotated[bytes | None, "its id, so that [calls take effect once](protocol-failover.md)"]
     window: Annotated[int, "the same"]
     resumes: Annotated[Flag, "the same"]

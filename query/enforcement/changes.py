@@ -31,7 +31,8 @@ from phantomdb.query.enforcement.rows import masking, row_test
 from phantomdb.query.enforcement.visible_rows import VisibleRows, outdated
 from phantomdb.query.errors import InsufficientPrivilege, QueryError
 from phantomdb.query.feeds.hub import ChangeStream
-from phantomdb.query.tables.changes import PURPOSE, RowBatch, RowChange, TransientChange, collected
+from phantomdb.query.memory.commits import PURPOSE
+from phantomdb.query.tables.changes import RowBatch, RowChange, TransientChange, collected
 from phantomdb.query.tables.rows import HIDDEN, RowTransaction
 
 if TYPE_CHECKING:

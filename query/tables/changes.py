@@ -20,18 +20,19 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import reduce
 from itertools import chain, groupby
-from operator import attrgetter, eq, itemgetter
-from typing import TYPE_CHECKING, NamedTuple, cast, overload
+from operator import attrgetter, itemgetter
+from typing import TYPE_CHECKING, NamedTuple, cast
 
 from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
 from phantomdb.core.errors import FeedLost, SnapshotTooOld
 from phantomdb.core.storage.feed import Feed, Wanted, Writes, commits_of, open_feed
-from phantomdb.query._ext.rows.spilling import KeyedSpool, Sorter, Spool, size_of
+from phantomdb.query._ext.rows.spilling import KeyedSpool, Sorter, Spool, size_of, spooled
 from phantomdb.query._ext.rows.writing import read_marks
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY, id_prefix
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.indexes.keys import ID_BYTES, Row
+from phantomdb.query.memory.commits import PURPOSE, SpooledChanges, spilling_batch
 from phantomdb.query.memory_account import FREE_BYTES
 from phantomdb.query.tables.layout import TableLayout
 from phantomdb.query.tables.old_rows import OldRows
@@ -46,7 +47,6 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import Store
 
 CHANGE_BYTES = 400  # of a decoded change in memory, beside its values
-PURPOSE = "commit"  # its holder in pg_stat_memory
 
 
 class RowChange(NamedTuple):
@@ -92,43 +92,6 @@ def _of_plain(plain: _Plain) -> RowChange:
     return (TransientChange if plain[0] else RowChange)(*plain[1])
 
 
-class SpooledChanges(Sequence[RowChange]):
-    """The changes of a large commit, which may be in a temporary file. It can be read like their tuple, by any
-    thread."""
-
-    def __init__(self, changes: Iterable[RowChange]) -> None:
-        self._spool: Spool[_Plain] = Spool(PURPOSE)
-        for change in changes:
-            self._spool.append(_plain(change))
-
-    def __len__(self) -> int:
-        return len(self._spool)
-
-    def __iter__(self) -> Iterator[RowChange]:
-        return map(_of_plain, self._spool)
-
-    @overload
-    def __getitem__(self, index: int) -> RowChange: ...
-    @overload
-    def __getitem__(self, index: slice) -> tuple[RowChange, ...]: ...
-    def __getitem__(self, index: int | slice) -> RowChange | tuple[RowChange, ...]:
-        if isinstance(index, slice):
-            return tuple([self[at] for at in range(len(self))[index]])
-        return _of_plain(self._spool[index])
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, tuple | SpooledChanges) and len(self) == len(other) and all(map(eq, self, other))
-
-    def __hash__(self) -> int:
-        return hash(tuple(self))
-
-    def __reduce__(self) -> tuple[object, ...]:
-        return tuple, (list(self),)
-
-    def __repr__(self) -> str:
-        return f"<{len(self):,} changes>"
-
-
 def collected(changes: Iterable[RowChange]) -> Sequence[RowChange]:
     """A tuple of the changes, or SpooledChanges if they are too large to go uncounted. Raises OutOfQueryMemory if the
     temporary files have no room."""
@@ -136,7 +99,7 @@ def collected(changes: Iterable[RowChange]) -> Sequence[RowChange]:
     for change in rest:
         first.append(change)
         if (size := size + size_of(change[:])) > FREE_BYTES:
-            return SpooledChanges(chain(first, rest))
+            return SpooledChanges(spooled(map(_plain, chain(first, rest)), PURPOSE), _of_plain)
     return tuple(first)
 
 
@@ -181,11 +144,6 @@ def in_form(
                 old and convert(old, HIDDEN),
                 new and convert(new, HIDDEN),
             )
-
-
-def spilling_batch() -> Spool[object]:
-    """A collection for the writes of a commit, which draws on the account of memory."""
-    return Spool(PURPOSE)
 
 
 def spilling_feed(store: Store, prefix: int, since: int | None, wanted: Wanted) -> Feed:

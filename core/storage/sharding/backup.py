@@ -17,13 +17,14 @@ from phantomdb.core.storage.sharding.rules import TABLES
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.disk import FileSystem
+    from phantomdb.core.storage.feed import NewBatch
     from phantomdb.core.storage.store import Store
 
 # The keyspaces that mean nothing outside their cluster: docs/internals/formats-sharding.md.
 OF_THE_CLUSTER: Final = b"hlmoprsx"
 
 
-def copy_rows(store: Store, files: FileSystem, target: str, as_of_ts: int | None = None) -> None:
+def copy_rows(store: Store, files: FileSystem, target: str, as_of_ts: int | None, new_batch: NewBatch) -> None:
     """Copies all rows into a new database, for a caller that is inside building(). Commits go on meanwhile. `as_of_ts`
     is the timestamp of an earlier snapshot to copy."""
     if store.engine.routing is None:
@@ -37,4 +38,4 @@ def copy_rows(store: Store, files: FileSystem, target: str, as_of_ts: int | None
         new_store(target, options.with_values(stored.known)) as copy,
     ):
         copy.raise_format(store.format if store.format > FORMAT_REPLICATED else 0)
-        copy_with_backlog(store, held.timestamp, {*range(256)} - {*OF_THE_CLUSTER}, copy)
+        copy_with_backlog(store, held.timestamp, {*range(256)} - {*OF_THE_CLUSTER}, copy, new_batch)

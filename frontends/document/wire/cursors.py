@@ -81,7 +81,8 @@ class ChangeCursor(OpenCursor):
         changes, so the client must resume at the leader."""
         events: list[bytes] = []
         size, deadline = 0, time.monotonic() + (1.0 if max_time_ms is None else max_time_ms / 1000)
-        while len(events) < (FIRST_BATCH if count is None else count) and size < BATCH_BYTES // 2:
+        room = Room("result", BATCH_BYTES // 2)
+        while len(events) < (FIRST_BATCH if count is None else count) and room.takes(size):
             self._term.require()
             wait_s = 0.0 if events else min(max(deadline - time.monotonic(), 0.0), LOOK_S)
             if (event := self._events._poll(wait_s)) is not None:

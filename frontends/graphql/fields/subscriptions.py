@@ -32,7 +32,7 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.plugin import BIGINT, HIDDEN, JSON, FeatureNotSupported, LiveUpdate, Table, plan
+from phantomdb.plugin import BIGINT, HIDDEN, JSON, BatchParts, FeatureNotSupported, LiveUpdate, Table, plan
 
 from .. import _ext as json_writer
 from .._ext import (
@@ -84,6 +84,11 @@ CHANGES = GraphQLObjectType(
     {
         "token": GraphQLField(GraphQLNonNull(_TOKEN.graphql), description="Pass it as `since` to continue from here."),
         "changes": GraphQLField(GraphQLNonNull(GraphQLList(GraphQLNonNull(CHANGE)))),
+        "hasMore": GraphQLField(
+            GraphQLNonNull(GraphQLBoolean),
+            description="Select it to get a large commit in several results. True: the next result has more of this "
+            "commit, and `token` is the position before the commit.",
+        ),
     },
     description="One commit.",
 )
@@ -265,6 +270,7 @@ class ChangesField(SchemaField):
             nodes,
             {
                 "token": (0, _TOKEN.shape),
+                "hasMore": (2, ValueShape(json_writer.BOOLEAN)),
                 "changes": (
                     1,
                     lambda fields: ListShape(
@@ -291,7 +297,7 @@ class ChangesField(SchemaField):
             },
         )
         batch_shape = ConvertedShape(
-            lambda batch: (batch.timestamp, [tuple(change) for change in batch.changes]), shape, False
+            lambda part: (part.timestamp - part.has_more, list(map(tuple, part.changes)), part.has_more), shape, False
         )
         ids_by_name = {entity.name: number for number, entity in schema.entities.items() if entity.attributes}
         for number in list(ids_by_name.values()):  # names of fields have no dot, so these are different
@@ -307,6 +313,7 @@ class ChangesField(SchemaField):
             arguments.get("tables"),
             arguments.get("since"),
             arguments.get("begin"),
+            any(fields[0].name.value == "hasMore" for fields in compiler.collect_subfields(CHANGES, nodes).values()),
         )
 
 
@@ -352,6 +359,7 @@ class _Changes(SubscribedField, Struct, frozen=True):
     tables: Any
     since: Any
     begin: Any
+    takes_parts: bool
     query: None = None
     is_nullable: bool = False
 
@@ -365,7 +373,7 @@ class _Changes(SubscribedField, Struct, frozen=True):
         changes._as_stored()
         if begin:
             changes._begin()
-        return changes
+        return BatchParts(changes, self.takes_parts, "select hasMore, to get it in parts")
 
     def _tables(self, name: str) -> frozenset[int]:
         if name not in self.ids_by_name:

@@ -2,38 +2,36 @@
 
 from __future__ import annotations
 
-import threading
+import math
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from itertools import chain, islice
+from itertools import chain
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.storage.feed import Batch, Change
 from phantomdb.protocol.answers import Item
 from phantomdb.protocol.types import type_to_wire
-from phantomdb.query.memory.portions import portions
+from phantomdb.query.feeds.parts import BatchPart, BatchParts
 from phantomdb.query.roles import Role
-from phantomdb.query.tables.changes import SpooledChanges, key_types
+from phantomdb.query.tables.changes import key_types
 from phantomdb.query.tables.rows import HIDDEN
+from phantomdb.query.tables.subscription import Subscription
 from phantomdb.query.values.outputs import document_rows, python_rows_of_documents
 
 if TYPE_CHECKING:
     from phantomdb.embedded.database import Database
     from phantomdb.query.catalog.objects import Table
-    from phantomdb.query.consumers.batches import ConsumerBatch
     from phantomdb.query.live.queries import LiveUpdate
     from phantomdb.query.notifications.messages import Notification
     from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.changes import RowBatch
-    from phantomdb.query.tables.subscription import Subscription
 
     _Fields = tuple[Table, object, object, object]  # of a RowChange
 
 LOOK_S = 1.0  # how soon a watch notices that it was closed
 NOTIFIED_BYTES = 1 << 20  # in one item, roughly
-PART_CHANGES = 10_000  # in one part of a large batch, at most
 POSITIONS_PER_RETENTION = 4  # so that the last one is recent enough to resume from
 POSITION_S_MIN, POSITION_S_MAX = 0.2, 10.0
 
@@ -73,39 +71,26 @@ class Stream:
         return Item(self.write(item), self.is_closed(), None if self.new_about is None else self.new_about())
 
 
-class _RowItems:
-    """The items of a stream of row changes: one for each batch. If the client `takes_parts`, a large batch has several,
-    so that it is never whole in the server's memory."""
+def _in_parts(
+    database: Database,
+    batches: Subscription[Any],
+    takes_parts: bool,
+    item_of: Callable[[int, Sequence[Any]], list[object]],
+    position_at: Callable[[int], object] | None,
+) -> Stream:
+    """A stream with one item for each batch. If the client `takes_parts`, a large batch has several, so that it is
+    never whole in the server's memory."""
+    parts = BatchParts(batches, takes_parts, "upgrade the client, which then gets it in parts")
 
-    def __init__(self, batches: Subscription[RowBatch] | Subscription[ConsumerBatch[Any]], takes_parts: bool) -> None:
-        self._batches, self._takes_parts = batches, takes_parts
-        self._parts: Iterator[list[_Fields]] = iter(())
-        self._timestamp = self._left = 0  # of the present batch, and the number of its changes that were not sent
-
-    def stream(self, database: Database, position_at: Callable[[int], object] | None) -> Stream:
-        return Stream(database, self._next, self._batches.close, self._is_closed, list, position_at)
-
-    def _is_closed(self) -> bool:
-        return self._batches.is_closed and not self._left
-
-    def _next(self, timeout_s: float) -> list[object] | None:
-        if not self._left:
-            if (batch := self._batches.next(timeout_s)) is None:
-                return None
-            if not (self._takes_parts and isinstance(batch.changes, SpooledChanges)):
-                return _row_batch(batch.timestamp, batch.changes)
-            self._timestamp, self._left, rest = batch.timestamp, len(batch.changes), iter(batch.changes)
-            self._parts = portions(lambda count: [change[:] for change in islice(rest, count)], PART_CHANGES)
+    def write(part: BatchPart) -> list[object]:
         try:
-            item = _row_batch(self._timestamp, part := next(self._parts))
-        except BaseException:  # the next batch must not pass for the rest of this one
-            self._left = 0
-            self._batches.close()
+            item = item_of(part.timestamp, part.changes)
+        except BaseException:  # the client must not go on behind what it lacks
+            parts.close()
             raise
-        self._left -= len(part)
-        if not self._left:
-            self._parts = iter(())
-        return [*item, True] if self._left else item
+        return [*item, True] if part.has_more else item
+
+    return Stream(database, parts.next, parts.close, lambda: parts.has_ended, write, position_at)
 
 
 def opened(database: Database, session: Session, kind: str, arguments: tuple[Any, ...], *, takes_parts: bool) -> Stream:
@@ -120,19 +105,19 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
     if kind == "changes":
         changes = session.change_stream(*arguments)
         changes._form = document_rows
-        return _RowItems(changes, takes_parts).stream(database, int)
+        return _in_parts(database, changes, takes_parts, _row_batch, int)
     if kind == "consumer":
         from phantomdb.query.consumers.stream import ConsumerStream
 
         name, tables, since = arguments
         batches = ConsumerStream(session, database, name, tables, since, None)
         batches._form = document_rows
-        return _RowItems(batches, takes_parts).stream(database, None)
+        return _in_parts(database, batches, takes_parts, _row_batch, None)
     if kind == "notifications":
         return _listened(database, session, *arguments)
     if kind == "watch":
         session.identity.require(Role.READER, "use keys and values")
-        return _watched(database, arguments[0] if arguments else None)
+        return _in_parts(database, _Watch(database, arguments[0] if arguments else None), takes_parts, _key_batch, int)
     if kind == "documents":
         from phantomdb.frontends.document.watching import token_after
 
@@ -189,32 +174,28 @@ def _listened(database: Database, session: Session, channels: list[str], since: 
     )
 
 
-def _watched(database: Database, since: int | None) -> Stream:
-    """The raw feed's wait cannot be interrupted, so each item is read by a new watch that starts after the previous
-    item."""
-    token = database.timestamp if since is None else since
-    closed = threading.Event()
+class _Watch(Subscription[Batch]):
+    """The raw feed's wait cannot be interrupted, so each batch is read by a new watch that starts after the previous
+    one."""
 
-    def next_item(timeout_s: float) -> object:
-        nonlocal token
-        deadline = time.monotonic() + timeout_s
-        while not closed.is_set():
-            left_s, newest = max(deadline - time.monotonic(), 0.0), database.timestamp
-            batch = next(database.watch(token, timeout_s=min(left_s, LOOK_S)), None)
-            token = max(token, newest) if batch is None else batch.timestamp
+    def __init__(self, database: Database, since: int | None) -> None:
+        super().__init__(lambda: None)
+        self._database, self._token = database, database.timestamp if since is None else since
+        next(database.watch(self._token, timeout_s=0.0), None)  # raise FeedLost now rather than later
+
+    def next(self, timeout_s: float | None = None) -> Batch | None:
+        deadline = time.monotonic() + (math.inf if timeout_s is None else timeout_s)
+        while not self.is_closed:
+            left_s, newest = max(deadline - time.monotonic(), 0.0), self._database.timestamp
+            batch = next(self._database.watch(self._token, timeout_s=min(left_s, LOOK_S)), None)
+            self._token = max(self._token, newest) if batch is None else batch.timestamp
             if batch is not None or not left_s:
                 return batch
         return None
 
-    next(database.watch(token, timeout_s=0.0), None)  # raise FeedLost now rather than later
-    return Stream(
-        database,
-        next_item,
-        closed.set,
-        closed.is_set,
-        lambda batch: [batch.timestamp, [list(change) for change in batch.changes]],
-        int,
-    )
+
+def _key_batch(timestamp: int, changes: Sequence[Change]) -> list[object]:
+    return [timestamp, list(map(list, changes))]
 
 
 def _live_update(update: LiveUpdate) -> list[object]:

@@ -18,12 +18,13 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
 from phantomdb.core.errors import PhantomError
 from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX, id_prefix, id_range
+from phantomdb.query.memory.commits import spilling_batch
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.feed import Feed
     from phantomdb.core.storage.store import Store
 
-COMMIT_BYTES = 128 << 20  # the memory for one commit from the feed; a larger one interrupts it
+COMMIT_BYTES = 128 << 20  # of one commit from the feed, as a list; a larger one interrupts it
 LARGE_COMMIT = 100  # writes; a smaller commit is not compared with the size of its tables
 KEPT_CHANGES = 10_000  # that a copy has applied already, for readers of older snapshots
 OLD_CHANGES = 500_000  # the most that the feed may gather from versions, where the log has none
@@ -232,6 +233,7 @@ class ChangedKeys:
                 COMMIT_BYTES,
                 wanted=lambda _until: [int.from_bytes(prefix, "big") for prefix in self._tables],
                 prefixes=self._tables,
+                new_batch=spilling_batch,
             )
         except PhantomError:
             return

@@ -6,6 +6,7 @@ import copy
 import os
 from collections.abc import Iterator
 from contextlib import closing
+from itertools import islice
 from mmap import mmap
 from pathlib import Path
 from typing import Any
@@ -14,13 +15,18 @@ import pytest
 
 import phantomdb
 from phantomdb import errors
+from phantomdb.attached import feeds
 from phantomdb.backups import files
 from phantomdb.backups.places import Content, Folder
+from phantomdb.backups.point_in_time import restore_as_of
 from phantomdb.backups.writer import Writer
 from phantomdb.query import memory_account as account
 from phantomdb.query.consumers import tables
+from phantomdb.query.executors.copies.changes import ChangedKeys
+from phantomdb.query.feeds import parts
 from phantomdb.query.tables import changes
 from phantomdb.server.node import streams
+from tests.support.attached import owned
 from tests.support.backups import restored
 from tests.support.query.memory import little_memory
 from tests.support.server.relays import GUARD_S, Relay, Served
@@ -28,6 +34,7 @@ from tests.support.server.relays import GUARD_S, Relay, Served
 pytestmark = pytest.mark.one_worker("changes the account of one process")
 
 ROWS = 300
+PAIRS = [(b"%04d" % n, b"x" * n) for n in range(ROWS)]
 SCHEMA = f"""
 CREATE TABLE part (id int PRIMARY KEY, price numeric, span interval, doc jsonb, body text);
 CREATE TABLE bin (tenant int, id int, PRIMARY KEY (tenant, id));
@@ -117,7 +124,7 @@ def test_a_client_joins_the_parts_of_a_batch_and_begins_anew_after_a_cut(
             relay.cut()
         return row_batch(timestamp, part)
 
-    monkeypatch.setattr(streams, "PART_CHANGES", 50)
+    monkeypatch.setattr(parts, "PART_CHANGES", 50)
     monkeypatch.setattr(streams, "_row_batch", cut_once)
     with closing(Served()) as served, closing(Relay(served.port)) as relay, phantomdb.connect(relay.url) as db:
         served.database.sql(SCHEMA)
@@ -126,6 +133,120 @@ def test_a_client_joins_the_parts_of_a_batch_and_begins_anew_after_a_cut(
             found = feed.next(GUARD_S).changes
             assert feed.next(0) is None
     assert [change.old[3] for change in found] == [{"n": n} for n in range(1, ROWS + 1)] and sizes == [50] * 9
+
+
+@pytest.mark.slow
+def test_a_worker_gets_a_commit_in_portions_and_skips_none_after_a_failure(
+    tmp_path: Path, spilled: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(feeds, "CHANGES_MAX", 50)
+    with owned(tmp_path) as one:
+        worker, since = one.worker(), one.db.timestamp
+        for pairs in (PAIRS[:2], PAIRS, PAIRS[:1]):
+            one.db.kv.write(pairs)
+        found = [[change[:2] for change in batch.changes] for batch in worker.watch(since, timeout_s=0)]
+        assert found == [PAIRS[:2], PAIRS, PAIRS[:1]] and spilled.count("commit") == 2  # on both sides
+
+        def fail(_served: object) -> None:
+            raise errors.OutOfQueryMemory
+
+        with closing(worker.store.feed(since)) as feed:
+            assert len(feed.next_batch()[1]) == 2
+            monkeypatch.setattr(feeds._Served, "next_writes", fail)
+            for error in (errors.OutOfQueryMemory, errors.DatabaseClosed):
+                with pytest.raises(error):
+                    feed.next_batch()
+
+
+def test_a_watch_of_keys_reads_a_commit_from_a_file_and_a_client_joins_its_parts(
+    spilled: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sizes, key_batch = list[int](), streams._key_batch
+
+    def cut_once(timestamp: int, part: Any) -> list[object]:
+        sizes.append(len(part))
+        if len(sizes) == 3:
+            relay.cut()
+        return key_batch(timestamp, part)
+
+    monkeypatch.setattr(parts, "PART_CHANGES", 50)
+    monkeypatch.setattr(streams, "_key_batch", cut_once)
+    with closing(Served()) as served, closing(Relay(served.port)) as relay, phantomdb.connect(relay.url) as db:
+        served.database.kv.put(b"before", b"")
+        since = served.database.timestamp
+        served.database.kv.write(PAIRS)
+        served.database.kv.delete(b"before")
+        large, small = served.database.watch(since, timeout_s=0)
+        assert [(change.key, change.value) for change in large.changes] == PAIRS and "commit" in spilled
+        assert type(small.changes) is tuple
+        with db.watch(since, timeout_s=0) as feed:
+            assert list(feed) == [large, small] and sizes == [50] * 9 + [1]
+
+
+def test_a_client_that_takes_no_parts_gets_a_commit_within_the_budget_or_loses_nothing(
+    db: phantomdb.Database, spilled: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def subscribed() -> streams.Stream:
+        return streams.opened(db, db._caller_session(), "consumer", ("mailer", ["part"], None), takes_parts=False)
+
+    def held_bytes() -> int:
+        return sum(claim.memory_bytes for claim in account.claims() if claim.purpose == "result")
+
+    db.sql(SCHEMA)
+    with closing(subscribed()) as stream, monkeypatch.context() as patch:
+        db.sql("DELETE FROM part; INSERT INTO part (id) VALUES (0)")
+        patch.setattr(account, "_latest", [account._latest[0]._replace(most_bytes=100_000)])
+        with pytest.raises(errors.OutOfQueryMemory, match="upgrade the client"):
+            stream.item(GUARD_S)
+        assert stream.item(0).is_last
+    with closing(subscribed()) as stream:
+        assert len(stream.item(GUARD_S).item[2]) >= ROWS and held_bytes() > ROWS * 4000
+        stream.item(0)
+        assert not held_bytes()
+
+
+@pytest.mark.slow
+def test_graphql_gives_a_commit_in_parts_if_has_more_is_selected_and_else_whole_or_refuses(
+    opened: Any, spilled: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def results(since: object, selected: str, count: int) -> list[Any]:
+        text = f'subscription {{ _changes(since: "{since}") {{ token {selected} changes {{ old }} }} }}'
+        with db.subscribe(text) as responses:
+            return [response.errors or response.data["_changes"] for response in islice(responses, count)]
+
+    monkeypatch.setattr(parts, "PART_CHANGES", 100)
+    db = opened(retention_s=3600)
+    db.sql(SCHEMA)
+    since = db.timestamp
+    db.sql("DELETE FROM part")
+    [whole], found = results(since, "", 1), results(since, "hasMore", 3)
+    assert [part["hasMore"] for part in found] == [True, True, False] and found[-1]["token"] == whole["token"]
+    assert [change for part in found for change in part["changes"]] == whole["changes"]
+    monkeypatch.setattr(account, "_latest", [account._latest[0]._replace(most_bytes=100_000)])
+    assert results(found[1]["token"], "hasMore", 3) == found  # a commit that was begun comes again
+    [[error]] = results(since, "", 2)
+    assert error["extensions"]["code"] == "out_of_query_memory" and "hasMore" in error["message"]
+
+
+def test_column_copies_read_a_commit_from_a_file(db: phantomdb.Database, spilled: list[str]) -> None:
+    db.sql(SCHEMA)
+    [table] = [one.id for one in db._query_engine().tables.catalogs.as_of(0).objects.values() if one.name == "part"]
+    with closing(ChangedKeys(db.store, lambda _table: None)) as changed, changed.begin(table) as before:
+        db.sql("DELETE FROM part")
+        assert len(changed.between(table, before.timestamp, db.timestamp)) == ROWS and "commit" in spilled
+
+
+@pytest.mark.slow
+def test_a_restore_reads_the_backlog_of_a_consumer_from_a_file(opened: Any, spilled: list[str], tmp_path: Path) -> None:
+    db = opened()
+    db.sql(SCHEMA)
+    listed(db.changes(["part"], consumer="mailer", timeout_s=0))
+    db.sql("DELETE FROM part")
+    spilled.clear()
+    restore_as_of(db, tmp_path / "restored", db.timestamp)
+    assert "commit" in spilled
+    with phantomdb.open(tmp_path / "restored") as again:
+        assert len(listed(again.changes(["part"], consumer="mailer", timeout_s=0))) == ROWS
 
 
 def test_events_of_documents_are_made_as_they_are_read(db: phantomdb.Database, spilled: list[str]) -> None:
@@ -160,7 +281,7 @@ class Noting(Folder):
         super().write(name, data[:-1] + b"?" if self.damages else data)
 
 
-def test_a_backup_writes_and_checks_a_commit_piece_by_piece(
+def test_a_backup_writes_checks_and_restores_a_commit_piece_by_piece(
     db: phantomdb.Database, spilled: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(files, "PIECE_BYTES", 2000)
@@ -169,12 +290,15 @@ def test_a_backup_writes_and_checks_a_commit_piece_by_piece(
         writer.add_base()
         db.sql(SCHEMA)
         db.sql(COMMIT)
+        db.kv.write([(b"long", os.urandom(70_000)), (b"empty", b"")])
         spilled.clear()
         writer.add_changes()
         assert place.mapped and "commit" in spilled
+        assert not isinstance(files.read(place, writer._predecessor, files.Changes)[1].commits[-1][1][-1][1], list)
         with restored(place) as again:
             for text in ("TABLE part ORDER BY id", "TABLE bin ORDER BY id"):
                 assert again.sql(text).fetchall() == db.sql(text).fetchall()
+            assert list(again.kv.scan()) == list(db.kv.scan())
         db.sql("UPDATE part SET body = body || 'y'")
         place.damages = True
         with pytest.raises(errors.StorageError, match="damaged"):

@@ -121,7 +121,7 @@ def test_a_worker_gets_its_answer_beside_a_steady_writer(
     with closing(feeds.ServedFeeds(db.store, handlers, lambda *_: None)):
         result_of(feeds.OPEN, handlers.answer(call_of(feeds.OPEN, (1, ROWS_PREFIX, None, 1 << 20))))
         answers = [result_of(feeds.FETCH, handlers.answer(call_of(feeds.FETCH, (1, 0)))) for _ in range(3)]
-    assert [len(batches) for batches, _ in answers] == [1, 1, 1]
+    assert [len(batches) for batches, _, _ in answers] == [1, 1, 1]
 
 
 def test_a_truncation_comes_once_and_spares_what_follows_it(db: phantomdb.Database) -> None:

@@ -39,6 +39,7 @@ from phantomdb.core.storage.verification import verify_store
 from phantomdb.embedded.database import Database
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, CONSUMERS, COUNTERS, ROWS_PREFIX, VERSION_KEY, after
 from phantomdb.query.catalog.objects import Table
+from phantomdb.query.memory.commits import spilling_batch
 from phantomdb.query.tables.sharding_rules import has_groups, rules_of, write_rules
 
 NOTE = b"restoring"  # its value: the restore's own random number, and the catalog's version
@@ -98,7 +99,7 @@ class Restoring:
             commit(partial(_write, note, prefix, part))
             self.done += sum(len(key) + len(value) for key, value in part)
 
-        with backlog_of(backup.store, backup.timestamp) as backlog:
+        with backlog_of(backup.store, backup.timestamp, spilling_batch) as backlog:
             with KeySpace(backup.store.engine, ROWS_PREFIX).snapshot_at(backlog.since) as rows:
                 for part in _parts(rows.scan()):
                     write(ROWS_PREFIX, part)
