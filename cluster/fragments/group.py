@@ -25,7 +25,7 @@ from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
 from phantomdb.core._ext.storage.sharding import decode, encode_range, reads_of
 from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import DatabaseClosed, PhantomError
-from phantomdb.core.storage.sharding.changes import Page
+from phantomdb.core.storage.sharding.changes import Page, Piece, in_pieces
 from phantomdb.core.storage.sharding.messages import Read, encode_request
 from phantomdb.core.storage.sharding.router import NotNow
 from phantomdb.core.storage.transactions import Reader
@@ -71,6 +71,7 @@ FEW_READS = 256  # of a table or index, which always travel one by one
 READ_SHARE = 1 / 8  # of a table's rows; more lookups count as a read of all
 _ROWS = bytes((ROWS_PREFIX,))
 _decode_page = msgpack.Decoder(Page).decode
+_decode_piece = msgpack.Decoder(Piece).decode
 
 
 class _Definition:
@@ -311,16 +312,20 @@ class _GroupChanges(ChangedKeys):
             return None
 
     def _between(self, start: bytes, stop: bytes, after: int, until: int, most_writes: int) -> set[bytes] | None:
-        def ask(kind: Read) -> bytes:
-            request = encode_request(kind, 0, until, after, encode_range(_ROWS + start, _ROWS + stop))
-            return self._participant.read(request, True)
+        def ask(kind: Read, timestamp: int, low: bytes = _ROWS + start, high: bytes = _ROWS + stop) -> bytes:
+            return self._participant.read(encode_request(kind, 0, until, timestamp, encode_range(low, high)), True)
+
+        def piece_of(timestamp: int, low: bytes, high: bytes) -> Piece:
+            return _decode_piece(ask(Read.PIECE, timestamp, low, high))
 
         keys: set[bytes] = set()
-        while after < until and ask(Read.CHANGED):
-            after, commits = _decode_page(ask(Read.CHANGES))
-            writes = [write for _, its in commits for write in its]
-            most_writes -= len(writes)
-            if most_writes < 0 or any(end is not None and key < stop and end > start for key, _, end in writes):
-                return None
-            keys.update([key for key, _, _ in writes if start <= key < stop])
+        while after < until and ask(Read.CHANGED, after):
+            after, commits = _decode_page(ask(Read.CHANGES, after))
+            for timestamp, writes in commits:
+                for key, _, end in writes or in_pieces(partial(piece_of, timestamp), _ROWS + start, _ROWS + stop):
+                    most_writes -= 1
+                    if most_writes < 0 or (end is not None and key < stop and end > start):
+                        return None
+                    if start <= key < stop:
+                        keys.add(key)
         return keys

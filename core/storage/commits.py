@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from itertools import groupby
 from operator import itemgetter
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
 from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.storage.consumers import PREFIX as CATALOG_PREFIX
 from phantomdb.core.storage.feed import ROWS_PREFIX, NewBatch, open_feed
 from phantomdb.core.storage.limits import KV_PREFIX
-from phantomdb.core.storage.sharding.changes import BATCH_BYTES_MAX, Changes
+from phantomdb.core.storage.sharding.changes import Changes
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import Store
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 Write = tuple[bytes, bytes | None, bytes | None]  # as feed.Change
 Commit = tuple[int, list[tuple[int, list[Write]]]]  # its timestamp, and its writes by keyspace
 
+BATCH_BYTES_MAX = 256 << 20
 # The others mean nothing outside their server or cluster.
 KEYSPACES: Final = (CATALOG_PREFIX, KV_PREFIX, ROWS_PREFIX)
 
@@ -38,7 +39,8 @@ class Commits:
 
     def __init__(self, store: Store, after: int, bytes_max: int | None = None, new_batch: NewBatch = list) -> None:
         self._store, self._position, bytes_max = store, after, bytes_max or BATCH_BYTES_MAX
-        self._root = {prefix: Changes(store, bytes_max) for prefix in KEYSPACES}
+        self._new_batch = new_batch
+        self._root = {prefix: Changes(store) for prefix in KEYSPACES}
         self._ahead: dict[int, tuple[int, list[Write]]] = {}  # read, but later than was asked for
         with ExitStack() as stack:
             try:
@@ -77,10 +79,11 @@ class Commits:
             yield batch[0], prefix, batch[1]
 
     def _of_root(self, prefix: int, until: int) -> Iterator[tuple[int, int, list[Write]]]:
-        engine, reached = self._store.engine, self._position
+        engine = self._store.engine
         if engine.routing is not None and engine.has_rules:  # this waits for large transactions to arrive in the root
             engine.routing.rules.hash_slots_of(bytes((ROWS_PREFIX,)), bytes((ROWS_PREFIX + 1,)), until)
-        while reached < until:
-            reached, commits = self._root[prefix].between(prefix, reached, until, engine.visible_timestamp)
-            for committed, writes in commits:
-                yield committed, prefix, writes
+        for committed, writes in self._root[prefix].commits(prefix, self._position, until):
+            batch = cast("list[Write]", self._new_batch())
+            for write in writes:
+                batch.append(write)
+            yield committed, prefix, batch

@@ -91,11 +91,11 @@ def open_feed(
     if prefix == ROWS_PREFIX and prefixes is None:
         prefixes = _WantedIds(store, wanted)
     open_own = partial(_own_cursor, store, prefix, from_ts, most_batch_bytes, prefixes, new_batch)
-    if prefix != ROWS_PREFIX or (store.replica is None and store.engine.routing is None):
+    if prefixes is None or prefix != ROWS_PREFIX or (store.replica is None and store.engine.routing is None):
         return open_own()
     from phantomdb.core.storage.sharding.feed import ShardedFeed
 
-    return ShardedFeed(store, from_ts, most_batch_bytes, open_own, wanted)
+    return ShardedFeed(store, from_ts, most_batch_bytes, open_own, wanted, prefixes, new_batch)
 
 
 class _WantedIds:

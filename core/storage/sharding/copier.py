@@ -19,7 +19,7 @@ from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
 from phantomdb.core._ext.storage.sharding import Rule, divide, encode, encode_range
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.sharding import moves, rules
-from phantomdb.core.storage.sharding.changes import Changes
+from phantomdb.core.storage.sharding.changes import PAGE_BYTES, WRITE_BYTES, Changes
 from phantomdb.core.storage.sharding.messages import IS_BLIND, Part
 from phantomdb.core.storage.sharding.moved_rows import SIGN_OF_COPIES
 from phantomdb.core.storage.sharding.router import (
@@ -85,21 +85,24 @@ class Copier:
 
     def _replay(self, reached: int, until: int) -> None:
         ranges = dict(map(_range_of, self._rules))
-        while reached < until:
+        newest: dict[bytes, bytes | None] = {}
+        size = 0
+        for _, writes in self._changes.commits(TABLES[0], reached, until):
             check()
-            reached, commits = self._changes.between(TABLES[0], reached, until, self._engine.visible_timestamp)
-            newest: dict[bytes, bytes | None] = {}
-            for key, value, end in (write for _, writes in commits for write in writes):
+            for key, value, end in writes:
                 if end is None:
                     if key[:ID_BYTES] in ranges:
                         newest[key] = value
+                        if (size := size + WRITE_BYTES + len(key) + len(value or b"")) > PAGE_BYTES:
+                            self._write(newest.items())
+                            newest, size = {}, 0
                 elif met := [
                     (max(key, low), min(end, high)) for low, high in ranges.items() if key < high and low < end
                 ]:
                     self._write(newest.items())
                     self._commit(b"".join([encode_range(TABLES + low, TABLES + high) for low, high in met]))
-                    newest = {}
-            self._write(newest.items())
+                    newest, size = {}, 0
+        self._write(newest.items())
 
     def _write(self, pairs: Iterable[tuple[bytes, bytes | None]]) -> None:
         piece: list[tuple[bytes, bytes | None]] = []

@@ -70,6 +70,7 @@ class Read(IntEnum):
     SEARCH = 8  # -, the range of an index and a search (pushdown.py) -> its answer; none if the group declines
     FRAGMENT = 9  # -, the ranges of tables and indexes, and a request about a fragment of a plan -> the same
     STATES = 10  # the asking transaction, locks -> a batch of the keys that are not free, each with its KeyState
+    PIECE = 11  # a commit's timestamp, a range -> changes.py
 
 
 class KeyState(IntEnum):

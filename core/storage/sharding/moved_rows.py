@@ -6,8 +6,8 @@ id, where that of TRUNCATE begins at the id. No key lies between the two, so onl
     the stores have     delete [id 00, id + 1),  put id|1,  put id|2,  put id|3
     the feed gives      put id|2                 if the transaction has also changed that row
 
-The changes are found by comparing the rows before and after the commit. So no store has to send the moved rows as one
-commit, and the table may be of any size.
+The changes are found by comparing the rows before and after the commit. So no store has to send more than a piece of
+the moved rows, and the table may be of any size.
 
 A table that is copied ahead of its move (copier.py) reaches the groups in many commits. Each also deletes the bare id
 0, which is no key, and a feed leaves it out.
@@ -15,7 +15,7 @@ A table that is copied ahead of its move (copier.py) reaches the groups in many 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
@@ -39,19 +39,13 @@ def moved_ids(writes: Iterable[Write]) -> set[bytes]:
     return {key[:ID_BYTES] for key, _, stop in writes if stop is not None and key == start_of_move(key[:ID_BYTES])}
 
 
-def is_of_copies(writes: list[Write]) -> bool:
+def is_of_copies(writes: Sequence[Write]) -> bool:
     """Whether a commit only copies rows ahead of their move."""
     return (SIGN_OF_COPIES, None, None) in writes
 
 
-def without_moved_rows(writes: list[Write]) -> list[Write]:
-    """A store's part of a commit with only the range deletes of what was moved."""
-    moved = moved_ids(writes)
-    return [write for write in writes if write[2] is not None or write[0][:ID_BYTES] not in moved] if moved else writes
-
-
 def real_changes(
-    rows: KeySpace, timestamp: int, writes: list[Write], wanted: Collection[int] | None
+    rows: KeySpace, timestamp: int, writes: Sequence[Write], wanted: Collection[int] | None
 ) -> Iterator[Write]:
     """The writes of a commit, with what has changed in place of each move. Moved ids that are not `wanted` are left
     out; None wants all. Raises SnapshotTooOld, and the errors of a scan."""

@@ -29,7 +29,7 @@ from phantomdb.core._ext.storage.sharding import (
 )
 from phantomdb.core.errors import CorruptionError, InvalidArgument, RetryableConflict
 from phantomdb.core.storage.sharding import rules, splits
-from phantomdb.core.storage.sharding.changes import UNMOVED_ROWS, Changes
+from phantomdb.core.storage.sharding.changes import Changes, too_large
 from phantomdb.core.storage.sharding.held_intents import HeldIntents
 from phantomdb.core.storage.sharding.messages import (
     HAS_INTENTS,
@@ -49,6 +49,7 @@ from phantomdb.core.storage.sharding.messages import (
 )
 from phantomdb.core.storage.sharding.router import (
     ALL_HASH_SLOTS,
+    HASH_SLOT_COUNT,
     PREFIXES_PER_HASH_SLOT,
     ROOT,
     HashSlotsMoved,
@@ -70,6 +71,8 @@ PREPARED: Final = b"p"
 OUTCOMES: Final = b"x"
 LATE_HASH_PREFIX: Final = 1  # core/_ext/storage/engine/late.pxd
 PAGE_BYTES = 1 << 20
+WHOLE_COMMITS: Final = b"t\0"  # the start of the range with which a node of 0.4.0 asks for changes: it takes no pieces
+WHOLE_BYTES = 256 << 20  # of such a commit
 FAST_ROWS = 256  # a page of more, or a request of more bytes than the next, needs `may_block`
 FAST_BYTES = 32 << 10
 FAST_REQUESTS = 16
@@ -193,6 +196,11 @@ class Participant:
             return b"\1" * self._has_changed(batch, start, stop, snapshot, number)
         if kind == Read.CHANGES:
             return self._changes_between(batch, start, number, snapshot, may_block)
+        if kind == Read.PIECE:
+            if not may_block:
+                raise WouldBlock
+            leading.close_past(batch, snapshot)
+            return msgspec.msgpack.encode(self._changes.piece(number, start, stop, self._share))
         if number > FAST_ROWS and not may_block:
             raise WouldBlock
         leading.close_past(batch, snapshot)
@@ -241,11 +249,19 @@ class Participant:
             return b"" if self._fragments is None else self._fragments(self, snapshot, parts[1])
         return b"" if self._search is None else self._search(self.engine, hash_slots, snapshot, parts[1])
 
+    @property
+    def _share(self) -> float:
+        """Its share of the rows, and so of a reader's memory."""
+        return self.hash_slots.bit_count() / HASH_SLOT_COUNT
+
     def _changes_between(self, batch: bytes, start: bytes, after: int, until: int, may_block: bool) -> bytes:
         self._leading.close_past(batch, until)
         if (last := self.last) > after and not may_block:
             raise WouldBlock
-        page = self._changes.between(start[0], after, until, last, skips_moved_rows=start == UNMOVED_ROWS)
+        whole_bytes = WHOLE_BYTES * (start == WHOLE_COMMITS)
+        page = self._changes.between(start[0], after, until, last, self._share, whole_bytes)
+        if whole_bytes and any(writes is None for _, writes in page.commits):
+            raise too_large()
         if last > after:
             self._leading.close_past(b"", until)  # the term has lasted, so the log was not cut
         return msgspec.msgpack.encode(page)

@@ -21,6 +21,7 @@ from phantomdb.cli.app import app
 from phantomdb.cluster import recovery
 from phantomdb.cluster.groups.splits import Splits
 from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core.storage.sharding import changes
 from tests.support.cluster.raw_calls import Raw
 from tests.support.cluster.servers import eventually, status
 from tests.support.cluster.sharded_nodes import ACCOUNTS, Cluster, begin_split, is_over, split
@@ -65,9 +66,11 @@ def test_a_fifth_node_doubles_the_groups(three: Cluster) -> None:
 
 @pytest.mark.slow
 @pytest.mark.heavy
+@pytest.mark.parametrize("page_bytes", [changes.PAGE_BYTES, 16_000])
 def test_rows_scans_transactions_feeds_and_the_past_outlive_two_splits(
-    three: Cluster, tmp_path: Path, caplog: pytest.LogCaptureFixture
+    three: Cluster, tmp_path: Path, caplog: pytest.LogCaptureFixture, page_bytes: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(changes, "PAGE_BYTES", page_bytes)
     caplog.set_level("INFO", "phantomdb.cluster")
     three.sharded_accounts()
     notes = {number: os.urandom(9000) for number in range(1, ACCOUNTS + 1)}  # for value files

@@ -30,7 +30,7 @@ INSERT = "INSERT INTO item SELECT 0, max(id) + 1, max(price) + 1, '' FROM item"
 UPDATE = "UPDATE item SET note = note || '!' WHERE id % 10 = 3"
 DELETE = "DELETE FROM item WHERE id IN ((SELECT min(id) FROM item), (SELECT max(id) - 1 FROM item))"
 REFILL = "TRUNCATE item; INSERT INTO item SELECT n % 7, n, n, '' FROM generate_series(1, 9) n"
-WAYS = "serializable", "read committed", "in pieces", "from versions", "an older leader"
+WAYS = "serializable", "read committed", "in pieces", "from versions", "read in pieces"
 HISTORIES = {
     "moves alone": [SPREAD, INSERT, BY_SHOP, UPDATE, BACK, DELETE],
     "changes before a move": [f"{INSERT}; {UPDATE}; {DELETE}; {move}" for move in (SPREAD, BY_SHOP, BACK)],
@@ -76,8 +76,8 @@ def test_the_feed_is_that_of_a_database_without_groups(
         groups.routing.piece_bytes = 4000
     elif way == "from versions":
         monkeypatch.setattr(changes.Changes, "_is_logged", lambda *_: False)
-    elif way == "an older leader":  # it sends the moved rows
-        monkeypatch.setattr("phantomdb.core.storage.sharding.participant.UNMOVED_ROWS", None)
+    elif way == "read in pieces":
+        monkeypatch.setattr(changes, "PAGE_BYTES", 2000)
     isolation = way if way == "read committed" else "serializable"
     assert feed_of(db, HISTORIES[history], isolation, groups if way == "from versions" else None) == expected
 
@@ -87,8 +87,7 @@ def test_a_table_over_the_limit_of_a_commit_moves_without_ending_the_feed(
     db: phantomdb.Database, groups: LocalGroups, is_logged: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     db.sql(SETUP + "; UPDATE item SET note = repeat('x', 20000)")
-    for participant in groups.participants.values():
-        participant._changes._batch_bytes_max = 30_000
+    monkeypatch.setattr(changes, "PAGE_BYTES", 30_000)
     if not is_logged:
         monkeypatch.setattr(changes.Changes, "_is_logged", lambda *_: False)
     with closing(open_feed(db.store, ROWS_PREFIX, None, 30_000)) as cursor:

@@ -8,3 +8,4 @@ from .quorum import *
 from .replay import *
 from .routed import *
 from .scan import *
+from .versions import *

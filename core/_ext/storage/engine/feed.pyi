@@ -7,8 +7,6 @@ from .engine import Engine
 
 _Change: TypeAlias = tuple[bytes, bytes | None, bytes | None]
 
-WINDOW_BYTES: int  # of batches that are rebuilt from versions at a time
-
 class FeedCursor:
     """Batches of one keyspace, those after `from_ts` (None: after now). For one thread at a time."""
 

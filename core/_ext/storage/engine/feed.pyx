@@ -4,45 +4,43 @@
                   versions in (from_ts, T]      records, up to visible_ts
 
 The feed reads the log, whose records are the batches in order. If the log no longer reaches back to `from_ts`, the feed
-rebuilds the batches from the versions within the retention window: it sorts and groups all versions newer than
-`from_ts` by timestamp (deletes are versions too). If they exceed WINDOW_BYTES it keeps the oldest batches, and passes
-over the tables again for the next ones. A feed pins its log segment and registers its position like a snapshot, so
-nothing that it still needs is collected.
+rebuilds the batches from the versions within the retention window (versions.pyx). A feed pins its log segment and
+registers its position like a snapshot, so nothing that it still needs is collected.
 
 Batches added by ingest() are not in the log. The engine lists them, and the feed reads each from the tables once it has
 returned all earlier records.
 
-A batch is built by appends alone, so a reader may have it built in a collection that spills to a file.
+A batch is built by appends alone, so a reader may have it built in a collection that spills to a file. Such a
+collection also takes the batches of a window, once they are sorted.
 """
 from bisect import bisect_right
+from collections import defaultdict
 from operator import itemgetter
+from os import getpid
+from threading import Lock
 
 cimport cython
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
-from libc.stdlib cimport free, malloc
 from libc.string cimport memcmp
 
 from phantomdb.core._ext.storage cimport Operation, guard_enter, guard_exit, operation_get
 from phantomdb.core._ext.storage.sstable cimport KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE
-from phantomdb.core._ext.storage.cursors cimport (WANTS_ALL, Cursor, RangeTombstone, TombstoneSearch, compare_keys,
-                                                  merge_cursor, tombstone_search)
 from phantomdb.core._ext.codec cimport PREFIX_BYTES
 from phantomdb.core._ext.storage.log cimport (Log, LogCursor, log_current_segment, log_cursor_close, log_cursor_next,
                                               log_cursor_open, log_cursor_refresh, log_end_lsn, log_oldest_segment,
                                               log_pin, log_unpin, segments_lock, segments_unlock)
-from phantomdb.core._ext.support cimport (CLOSED, FEED_LOST, NO_MEMORY, NO_OFFSET, add_u32, condition_wait_ms, fail,
-                                          load_ptr, load_u32, load_u64, monotonic_ns, mutex_lock, mutex_unlock,
-                                          raise_status, sub_u32)
-from phantomdb.core._ext.storage.tree cimport (Partition, View, view_find_tombstones, view_release, view_retain,
-                                               view_source_limit, view_sources)
+from phantomdb.core._ext.support cimport (CLOSED, FEED_LOST, NO_OFFSET, add_u32, condition_wait_ms, fail, load_u32,
+                                          load_u64, monotonic_ns, mutex_lock, mutex_unlock, raise_status, sub_u32)
+from phantomdb.core._ext.storage.tree cimport Partition
 
 
 cdef enum:
     SYNC_WAIT_MS = 10                # polling interval while waiting for a sync in progress
-    CHANGE_BYTES = 300               # approximate memory of a change, besides its key and value
+    SMALL_BYTES = 1 << 20            # of a batch that a window takes in as a list
 
-WINDOW_BYTES = 64 << 20              # of batches that are rebuilt from versions at a time
+# A process sorts one window at a time, so that a crowd of readers holds no more. By process, because of forks.
+cdef object window_locks = defaultdict(Lock)
 
 
 # The oldest segment that may hold an entry without a majority. The caller holds the commit lock.
@@ -56,6 +54,15 @@ cdef uint64_t _uncommitted_segment(Engine engine) noexcept nogil:
             if partition.memtables[j].max_ts > load_u64(&engine.visible_ts):
                 segment = min(segment, partition.memtables[j].first_log_segment)
     return max(segment, log_oldest_segment(engine.log))
+
+
+cdef bint is_small(object changes) except -1:
+    cdef uint64_t size = 0
+    for write in changes:
+        size += change_bytes(write)
+        if size > SMALL_BYTES:
+            return False
+    return True
 
 
 @cython.no_gc_clear                  # __dealloc__ needs the engine, even in a garbage cycle
@@ -73,7 +80,7 @@ cdef class FeedCursor:
     cdef readonly uint64_t position_ts   # all batches up to here were returned; for a new feed, its start
     cdef bint is_registered
     cdef bint is_watching                # counted in engine.watchers
-    cdef list caught_up                  # batches taken from versions, newest first; None: none left
+    cdef object caught_up                # an iterator over the batches taken from versions; None: none left
     cdef readonly uint64_t window_ts     # the last of them, if versions up to the position remain; else 0
     cdef bint is_window_registered
     cdef uint64_t max_batch_bytes        # as a list
@@ -107,7 +114,7 @@ cdef class FeedCursor:
                 if status < 0:
                     self.is_registered = False
             else:
-                self._catch_up(from_ts, self.position_ts, bytes([prefix]), None)
+                self._catch_up(from_ts)
 
     def narrow(self, beginnings not None, size_t size, size_t whole_bytes):
         self.beginnings, self.beginning_size, self.whole_bytes = beginnings, size, whole_bytes
@@ -175,7 +182,7 @@ cdef class FeedCursor:
         if is_inherited(self.engine):
             return
         log_cursor_close(self.cursor)
-        self.cursor = NULL
+        self.cursor, self.caught_up = NULL, None
         with nogil:                                         # the holder of the log's lock may wait for the GIL
             self._unpin()
         self._end_window_at(0)
@@ -195,89 +202,33 @@ cdef class FeedCursor:
         self.window_ts, self.is_window_registered = ts, is_registered
         return 0
 
-    cdef int _catch_up(self, uint64_t from_ts, uint64_t until_ts, bytes first, bytes last) except -1:
-        """The versions in (from_ts, until_ts] of internal keys from `first` to `last` (None: the keyspace's last), or
-        their oldest batches up to `window_ts`."""
-        cdef View *view
-        cdef Cursor **sources
-        cdef Cursor *merged
-        cdef TombstoneSearch search = tombstone_search(NULL, 0, NULL, 0, 0, 0, WANTS_ALL)
-        cdef RangeTombstone *tombstones
-        cdef size_t i
-        cdef uint32_t token
-        cdef int moved
-        cdef dict batches = {}, sizes = {}
-        cdef const char *first_key = first
-        cdef const char *last_key = NULL
-        cdef size_t first_size = len(first), last_size = 0
-        cdef uint64_t size = 0, change_size, window_ts = 0, window_bytes = WINDOW_BYTES
-        if last is not None:
-            last_key, last_size = last, len(last)
-        token = guard_enter(self.engine.guard)
-        view = view_retain(<View *> load_ptr(<void **> &self.engine.view))
-        guard_exit(self.engine.guard, token)
-        # The floor is loaded after the view, so it covers every compaction that the view reflects.
-        if from_ts < load_u64(&self.engine.gc_floor_ts):
-            view_release(view)
-            fail(FEED_LOST, NULL, NULL, <uint64_t> NO_OFFSET)
-            raise_status(FEED_LOST)
-        sources = <Cursor **> malloc((view_source_limit(view) + 1) * sizeof(Cursor *))
-        merged = NULL
-        try:
-            search.after, search.snapshot = from_ts, until_ts
-            if (moved := view_find_tombstones(view, &search)) < 0:
-                raise_status(moved)
-            tombstones = search.found
-            for i in reversed(range(search.count)):
-                if <uint8_t> tombstones[i].start[0] == self.prefix:
-                    # first in its batch, so that the batch's own writes inside the range survive it
-                    self._batch_at(batches, tombstones[i].ts).append((
-                        tombstones[i].start[PREFIX_BYTES:tombstones[i].start_size], None,
-                        tombstones[i].stop[PREFIX_BYTES:tombstones[i].stop_size]))
-            with nogil:
-                moved = NO_MEMORY
-                if sources != NULL:
-                    moved = view_sources(view, NULL, 0, NULL, 0, from_ts + 1, 0, 131072, sources)
-                if moved >= 0:
-                    merged = merge_cursor(sources, moved)
-                    moved = NO_MEMORY if merged == NULL else merged.seek(merged, first_key, first_size)
-            while moved == 1 and merged.key_size and <uint8_t> merged.key[0] == self.prefix:
-                if last_key != NULL and compare_keys(merged.key, merged.key_size, last_key, last_size) > 0:
-                    break
-                if from_ts < merged.ts <= until_ts and (last_key == NULL or not size
-                                                        or self.is_needed(merged.key, merged.key_size)):
-                    value = None
-                    if merged.kind != KIND_DELETE:
-                        value = load_value(self.engine, merged.kind, merged.value, merged.value_size)
-                    self._batch_at(batches, merged.ts).append((merged.key[PREFIX_BYTES:merged.key_size], value, None))
-                    change_size = CHANGE_BYTES + merged.key_size + (0 if value is None else len(value))
-                    size += change_size
-                    sizes[merged.ts] = sizes.get(merged.ts, 0) + change_size
-                    if size > self.max_batch_bytes and from_ts + 1 == until_ts:
-                        self._refuse()
-                    if size > window_bytes and len(batches) > 1:
-                        kept = sorted(batches)
-                        while len(kept) > 1 and size > window_bytes // 4 * 3:
-                            del batches[kept[len(kept) - 1]]
-                            size -= <uint64_t> sizes.pop(kept.pop(), 0)
-                        window_ts = until_ts = kept.pop()
-                with nogil:
-                    moved = merged.next(merged)
-            if moved < 0:
-                raise_status(moved)
-        finally:
-            free(search.found)
-            if merged != NULL:
-                merged.free(merged)
-            free(sources)
-            view_release(view)
-        self.caught_up = sorted(batches.items(), reverse=True)
-        self._end_window_at(window_ts)
-        return 0
+    cdef int _catch_up(self, uint64_t after) except -1:
+        """Takes the next window of the batches up to the position."""
+        with window_locks[getpid()]:
+            start, stop = bytes((self.prefix,)), bytes((self.prefix + 1,))
+            reached, batches = Versions(self.engine, start, stop, after, self.position_ts).window(1, self.new_batch)
+            window = self.new_batch()
+            batches.reverse()
+            while batches:
+                ts, changes = batches.pop()
+                window.append((ts, list(changes) if is_small(changes) else changes))
+        self.caught_up = iter(window)
+        return self._end_window_at(reached if reached < self.position_ts else 0)
 
-    cdef object _batch_at(self, dict batches, object ts):
-        if (changes := batches.get(ts)) is None:
-            changes = batches[ts] = self.new_batch()
+    cdef object _ingested(self, uint64_t ts, bytes first, bytes last):
+        """The changes of an ingest, whose internal keys reach from `first` to `last`."""
+        cdef Versions versions = Versions(self.engine, max(first, bytes((self.prefix,))),
+                                          min(last + b"\0", bytes((self.prefix + 1,))), ts - 1, ts)
+        cdef object changes = self.new_batch()
+        cdef uint64_t size = 0
+        for _, write in versions.range_deletes():
+            changes.append(write)
+        while versions.advance():
+            if not size or self.is_needed(versions.merged.key, versions.merged.key_size):
+                changes.append(write := versions.write())
+                size += change_bytes(write)
+                if size > self.max_batch_bytes:
+                    self._refuse()
         return changes
 
     cdef object _value(self, const Operation *operation, uint64_t ts):
@@ -353,10 +304,11 @@ cdef class FeedCursor:
             raise_status(CLOSED)
         self.beginning = None                               # `beginnings` may have changed
         while True:
-            if self.caught_up:
-                return self.caught_up.pop()
+            if self.caught_up is not None and (batch := next(self.caught_up, None)) is not None:
+                return batch
+            self.caught_up = None
             if self.window_ts:
-                self._catch_up(self.window_ts, self.position_ts, bytes([self.prefix]), None)
+                self._catch_up(self.window_ts)
                 continue
             visible = load_u64(&self.engine.visible_ts)
             ingest = self._next_ingest(visible)
@@ -372,9 +324,11 @@ cdef class FeedCursor:
             if ingest is not None:
                 ingest_ts, first, last = ingest
                 if not self.has_record or self.cursor.record.commit_ts > ingest_ts:
-                    if <uint8_t> first[0] <= self.prefix <= <uint8_t> last[0]:
-                        self._catch_up(ingest_ts - 1, ingest_ts, max(first, bytes((self.prefix,))), last)
+                    is_met = <uint8_t> first[0] <= self.prefix <= <uint8_t> last[0]
+                    changes = self._ingested(ingest_ts, first, last) if is_met else None
                     self._move_position(ingest_ts)
+                    if changes:
+                        return ingest_ts, changes
                     continue
             if not self.has_record or self.cursor.record.commit_ts > visible:
                 return None

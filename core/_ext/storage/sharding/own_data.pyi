@@ -18,12 +18,10 @@ def logged_changes(
     last: int,
     place: tuple[int, int],
     page_bytes: int,
-    batch_bytes_max: int,
-    skips_moved_rows: bool,
-) -> tuple[int, list[tuple[int, list[tuple[bytes, bytes | None, bytes | None]]]], tuple[int, int]]:
+    whole_bytes: int,
+) -> tuple[int, list[tuple[int, list[tuple[bytes, bytes | None, bytes | None]] | None]], tuple[int, int]]:
     """The versions of a keyspace in (after, until] that the entries up to `last` have, late ones at their own time.
 
     Returns (the timestamp up to which they are complete, which is `until` unless they exceed `page_bytes`; the batches
     as FeedCursor gives them; the place in the log from which to go on). `place`: such a one for `after` or an earlier
-    timestamp, or (0, 0). OverflowError: a batch exceeds `batch_bytes_max`. `skips_moved_rows`: a batch lacks the writes
-    to a table or index that follow the range delete of its move."""
+    timestamp, or (0, 0). A batch over `whole_bytes` has None in place of its writes."""

@@ -12,7 +12,6 @@ from phantomdb.core._ext.support cimport raise_status
 
 cdef enum:
     CHANGE_BYTES = 300               # approximate memory of a change, besides its key and value
-    ID_BYTES = 4                     # of a table or index, at the start of its keys
 
 
 def own_rows(Engine engine not None, uint8_t prefix, bytes start not None, uint64_t snapshot, partitions=None):
@@ -42,16 +41,6 @@ cdef bint is_late(const Operation *operation) noexcept nogil:
             and operation.key_size == 1 and <uint8_t> operation.key[0] == 0xFF)
 
 
-cdef bint begins_move(const Operation *operation) noexcept nogil:
-    """Whether it is the range delete of a move (core/storage/sharding/moved_rows.py)."""
-    return (operation.kind == KIND_RANGE_DELETE and operation.key_size == PREFIX_BYTES + ID_BYTES + 1
-            and operation.key[operation.key_size - 1] == 0)
-
-
-cdef bytes id_bytes_of(const Operation *operation):
-    return operation.key[PREFIX_BYTES:min(operation.key_size, <size_t> PREFIX_BYTES + ID_BYTES)]
-
-
 cdef uint64_t oldest_version(const LogRecord *record) noexcept nogil:
     cdef Operation first
     if record.payload_size and operation_get(record.payload, record.payload + record.payload_size, &first) != NULL:
@@ -68,7 +57,6 @@ cdef class _Reading:
     cdef uint64_t segment, lsn           # where the entries after `until` begin; segment 0: not known
     cdef uint64_t size
     cdef dict batches, sizes             # by timestamp
-    cdef set moves                       # (timestamp, id) whose rows are left out; None: all rows are wanted
 
     def __dealloc__(self):
         log_cursor_close(self.cursor)
@@ -107,7 +95,7 @@ cdef class _Reading:
         guard_exit(self.engine.guard, token)
         return status
 
-    cdef int take(self, uint64_t batch_bytes_max) except -1:
+    cdef int take(self, uint64_t whole_bytes) except -1:
         cdef const LogRecord *record = &self.cursor.record
         cdef const char *p = record.payload
         cdef const char *end = p + record.payload_size
@@ -120,38 +108,35 @@ cdef class _Reading:
             if is_late(&operation):
                 ts = late_timestamp(operation.value, operation.value_size) or record.commit_ts
             elif self.after < ts <= self.until and operation.key_size and <uint8_t> operation.key[0] == self.prefix:
-                if self.moves is not None and begins_move(&operation):
-                    self.moves.add((ts, id_bytes_of(&operation)))
-                elif self.moves and operation.kind != KIND_RANGE_DELETE and (ts, id_bytes_of(&operation)) in self.moves:
+                if (writes := self.batches.setdefault(ts, [])) is None:
                     continue
                 value = stop = None
                 if operation.kind == KIND_RANGE_DELETE:
                     stop = operation.value[PREFIX_BYTES:operation.value_size]
                 elif operation.kind != KIND_DELETE:
                     value = load_value(self.engine, operation.kind, operation.value, operation.value_size)
-                self.batches.setdefault(ts, []).append((operation.key[PREFIX_BYTES:operation.key_size], value, stop))
+                writes.append((operation.key[PREFIX_BYTES:operation.key_size], value, stop))
                 size = CHANGE_BYTES + operation.key_size + (0 if value is None else len(value))
                 self.size += size
                 self.sizes[ts] = size = size + self.sizes.get(ts, 0)
-                if size > batch_bytes_max:
-                    raise OverflowError
+                if size > whole_bytes:
+                    self.batches[ts] = None
+                    self.size -= size
         return 0
 
 
 def logged_changes(Engine engine not None, uint8_t prefix, uint64_t after, uint64_t until, uint64_t last, tuple place,
-                   uint64_t page_bytes, uint64_t batch_bytes_max, bint skips_moved_rows):
+                   uint64_t page_bytes, uint64_t whole_bytes):
     """The versions of a keyspace in (after, until] that the entries up to `last` have, late ones at their own time.
 
     Returns (the timestamp up to which they are complete, which is `until` unless they exceed `page_bytes`; the batches
     as FeedCursor gives them; the place in the log from which to go on). `place`: such a one for `after` or an earlier
-    timestamp, or (0, 0). OverflowError: a batch exceeds `batch_bytes_max`. `skips_moved_rows`: a batch lacks the writes
-    to a table or index that follow the range delete of its move."""
+    timestamp, or (0, 0). A batch over `whole_bytes` has None in place of its writes."""
     cdef _Reading reading = _Reading()
     cdef int status
     reading.engine, reading.prefix, reading.batches, reading.sizes = engine, prefix, {}, {}
     reading.after, reading.until, reading.last = after, until, last
     reading.segment, reading.lsn = place
-    reading.moves = set() if skips_moved_rows else None
     while True:
         with nogil:
             status = reading.advance()
@@ -159,6 +144,6 @@ def logged_changes(Engine engine not None, uint8_t prefix, uint64_t after, uint6
             raise_status(status)
         if status == 0:
             return reading.until, sorted(reading.batches.items()), (reading.segment, reading.lsn)
-        reading.take(batch_bytes_max)
+        reading.take(whole_bytes)
         if reading.size > page_bytes:                       # from here on only late versions count
             reading.until = min(reading.until, reading.cursor.record.commit_ts)

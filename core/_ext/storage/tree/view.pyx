@@ -426,6 +426,8 @@ cdef int _level_source(Level *level, const char *start, size_t start_size, const
             last += 1
     while first < last and level.tables[first].max_ts < oldest_ts:
         first += 1
+    while first < last and level.tables[last - 1].max_ts < oldest_ts:
+        last -= 1
     if first == last:
         return 0
     return _add_source(tables_cursor(level.tables + first, last - first, fill_cache, readahead_bytes), out, count)
