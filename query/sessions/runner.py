@@ -203,6 +203,9 @@ class StatementRunner:
         if writes and state.is_declared_read_only:
             raise ReadOnlyTransaction
         session.complete_commit()
+        if session.private_objects:  # of a transaction that was rolled back, or whose commit a server has deferred
+            require_thread()
+            definitions.forget_private(session, session.catalog)
         whole, notice_count = partial(self._run_to_commit, work, writes, repetition), len(session.notices)
         holds, session.has_row_work = session.is_repeated and session.has_row_work, False
         tries: Tries | None = None
