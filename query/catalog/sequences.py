@@ -22,6 +22,7 @@ import contextlib
 import os
 import threading
 import time
+from collections import deque
 from collections.abc import Callable, Collection, Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Literal, TypeVar
@@ -30,6 +31,7 @@ from msgspec import DecodeError, msgpack
 from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.sharding import oldest_snapshot
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NotLeader, PhantomError
 from phantomdb.core.storage.transactions import KeyTransaction, run
 from phantomdb.query._ext.rows import Counter
@@ -99,6 +101,8 @@ class SequenceStore:
         self._merged: dict[int, int] = {}  # by sequence, the last counter of a RESTART that was found to be gone
         self._latest: tuple[Term | None, dict[int, Counter]] = None, {}  # the last term that was asked, and its part
         self._taken = _Taken()
+        self._dropped: deque[tuple[int, list[int]]] = deque()  # of note_dropped(), the oldest first
+        self._evicting = threading.Lock()
 
     @property
     def is_remote(self) -> bool:
@@ -317,10 +321,29 @@ class SequenceStore:
     def forget(self, ids: Collection[int]) -> None:
         """Deletes the counters of dropped objects that only one session has seen. The transaction that drops them
         cannot: it would conflict with the reservations that it has caused itself, however often it were retried."""
-        counters = self._store.term.part(self._counters)
+        self._evict(ids)
+        self._run(lambda transaction: _delete(transaction, ids))
+
+    def note_dropped(self, ids: Collection[int], timestamp: int) -> None:
+        """Notes objects that are gone at this timestamp, and frees the counters of those that no snapshot sees any
+        more. Until then a transaction may draw from one, and a new counter would repeat its values."""
+        if known := [number for number in ids if number in self._latest[1] or number in self._merged]:
+            self._dropped.append((timestamp, known))
+        if self._dropped and self._evicting.acquire(blocking=False):
+            try:
+                store = self._store  # its floor waits for the workers and other nodes, which draw from these counters
+                floor_ts = timestamp if store.is_attached else store.control.gc_floor_ts()
+                oldest_ts = min(floor_ts, oldest_snapshot(store.engine) or floor_ts)
+                while self._dropped and self._dropped[0][0] <= oldest_ts:
+                    self._evict(self._dropped.popleft()[1])
+            finally:
+                self._evicting.release()
+
+    def _evict(self, ids: Collection[int]) -> None:
+        _, counters = self._latest
         for number in ids:
             counters.pop(number, None)
-        self._run(lambda transaction: _delete(transaction, ids))
+            self._merged.pop(number, None)
 
     def give_back(self) -> None:
         """Called before the database closes or the program ends, so that the next opening does not skip the rest of

@@ -388,11 +388,18 @@ class CatalogCache:
             row, catalog, timestamp = snapshot.get(VERSION_KEY), self._cached_or_loaded(snapshot), snapshot.timestamp
         now = self._keys.get(VERSION_KEY)
         with self._mutex:
+            before = self._newest.catalog
             if row == self._newest.row:
                 timestamp = min(timestamp, self._newest.since_ts)
             if row == now:
                 self._newest = _Newest(row, catalog, timestamp)
+        if row == now and before.version < catalog.version:
+            changed = catalog.objects.differences(before.objects)
+            self._forget([number for number in changed if number not in catalog.objects], timestamp)
         return catalog
+
+    def _forget(self, dropped: list[int], timestamp: int) -> None:
+        """A hook for freeing what belongs to objects that any process has dropped by this timestamp."""
 
     def local(self) -> Catalog:
         """The newest committed catalog that this node has. It asks no other node, so it never waits, and may lag."""

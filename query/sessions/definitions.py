@@ -251,6 +251,7 @@ def forget_private(session: SessionState, last: Catalog) -> None:
     private, session.private_objects = session.private_objects, set()
     with suppress(PhantomError):
         if gone := [number for number in private if last.get(number) is None and session.catalog.get(number) is None]:
+            session.engine.tables.layouts.remove(gone)
             session.engine.tables.sequences.forget(gone)
         for number in private:
             if isinstance(last.get(number), SequenceObject) and (sequence := _restarted(session, number)) is not None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, TypeVar
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ class LayoutCache:
         self.rules_version = 0  # of the newest stored catalog that any were made for
         self.references: dict[tuple[int, str], Any] = {}  # of constraints.reference_of
         self.counts: dict[int, RowCounts] = {}  # by table; by database, the sums of the tables that were removed
-        self._removing, self._remove_at = threading.Lock(), SPARE_TABLES
+        self._removing, self._remove_at = threading.RLock(), SPARE_TABLES  # a finalizer may close a session
         self._followers: list[Callable[[int], object]] = []
 
     def follow(self, forget: Callable[[int], object]) -> None:
@@ -61,12 +61,12 @@ class LayoutCache:
 
         return self.counts.setdefault(number, RowCounts(database))
 
-    def _remove_dropped(self, catalog: Catalog) -> None:
-        """Removes what it has of the tables that the catalog lacks, unless they are newer than all that it has."""
+    def remove(self, dropped: Iterable[int]) -> None:
+        """Removes what it has of these tables. The ids of other objects do no harm."""
         with self._removing:
-            newest = max(catalog.objects)
-            for number in [number for number in list(self._layouts) if number < newest and not catalog.get(number)]:
-                self._layouts.pop(number, None)
+            for number in dropped:
+                if self._layouts.pop(number, None) is None:
+                    continue
                 for forget in self._followers:
                     forget(number)
                 if (rows := self.counts.pop(number, None)) is not None:
@@ -74,6 +74,15 @@ class LayoutCache:
                     total.inserted += rows.inserted
                     total.updated += rows.updated
                     total.deleted += rows.deleted
-            self.rules.clear()
-            self.references.clear()
-            self._remove_at = 2 * len(self._layouts) + SPARE_TABLES
+                for fires_triggers in (False, True):
+                    self.rules.pop((number, fires_triggers), None)
+                for key, reference in list(self.references.items()):
+                    if number in (key[0], reference.parent.table.id):
+                        self.references.pop(key, None)
+
+    def _remove_dropped(self, catalog: Catalog) -> None:
+        """Removes the tables that the catalog lacks, unless they are newer than all that it has. That finds those
+        whose end nobody has reported, and those that an old snapshot has used since."""
+        newest = max(catalog.objects)
+        self.remove([number for number in list(self._layouts) if number < newest and not catalog.get(number)])
+        self._remove_at = 2 * len(self._layouts) + SPARE_TABLES

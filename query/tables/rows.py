@@ -113,9 +113,13 @@ def await_visible(core: TransactionCore, start: bytes, stop: bytes) -> None:
 class _Catalogs(CatalogCache):
     """Where there may be groups, the rules of sharded tables change with the catalog."""
 
-    def __init__(self, store: Store, new_id: Callable[[], int], upgrade: Upgrade, layouts: LayoutCache) -> None:
-        super().__init__(store, new_id, upgrade)
-        self._engine, self._layouts = store.engine, layouts
+    def __init__(self, store: Store, sequences: SequenceStore, upgrade: Upgrade, layouts: LayoutCache) -> None:
+        super().__init__(store, sequences.new_id, upgrade)
+        self._engine, self._sequences, self._layouts = store.engine, sequences, layouts
+
+    def _forget(self, dropped: list[int], timestamp: int) -> None:
+        self._sequences.note_dropped(dropped, timestamp)
+        self._layouts.remove(dropped)
 
     def change(self, transaction: KeyTransaction, catalog: Catalog, private: Container[int] = ()) -> None:
         before = self.at(transaction)
@@ -152,7 +156,7 @@ class TableStore:
         self.clock = clock  # time with a zone, for the expiry of rows
         self.sequences = SequenceStore(store)
         self.layouts = LayoutCache(partial(_use_large_values, store))
-        self.catalogs: CatalogCache = _Catalogs(store, self.sequences.new_id, upgrade, self.layouts)
+        self.catalogs: CatalogCache = _Catalogs(store, self.sequences, upgrade, self.layouts)
         self.sample_in_groups: Sampler = lambda _table, _numbers, _core: None  # the engine sets its Placement's
         self.moving = threading.Lock()  # of the thread that copies a table into the groups
 
