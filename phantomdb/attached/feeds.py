@@ -10,7 +10,8 @@ import threading
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING, cast
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any, cast
 from weakref import WeakValueDictionary
 
 from phantomdb.attached.messages import Handlers
@@ -19,6 +20,7 @@ from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
 from phantomdb.core.errors import DatabaseClosed, ForkedProcess, GroupUnavailable, NotLeader, PhantomError
 from phantomdb.core.storage.feed import WAIT_MS, Feed, NewBatch, Wanted, open_feed
 from phantomdb.core.storage.sharding.feed import ShardedFeed
+from phantomdb.query._ext.rows.spilling import Spool
 from phantomdb.query.memory.commits import spilling_batches
 from phantomdb.query.memory.portions import portion
 
@@ -48,10 +50,10 @@ class _Served:
     """A cursor, and a snapshot where its reader stands, which keeps the rows as they were before each batch.
 
     A cursor that begins before the log stands at the present while it returns the older batches. So its position is
-    the reader's only when it has no batch left."""
+    the reader's only when it has no batch left. `forget_wanted` drops what the worker has said it wants."""
 
-    def __init__(self, store: Store, cursor: Feed) -> None:
-        self.mutex, self.cursor = threading.Lock(), cursor
+    def __init__(self, store: Store, cursor: Feed, forget_wanted: Callable[[], None]) -> None:
+        self.mutex, self.cursor, self._forget_wanted = threading.Lock(), cursor, forget_wanted
         self._keys = KeySpace(store.engine, 0)
         self._behind: Snapshot | None = None
         self._error: PhantomError | None = None  # for the next fetch, since batches came before it
@@ -65,6 +67,7 @@ class _Served:
             if isinstance(earlier, GroupUnavailable | NotLeader):  # the cursor can go on later
                 self._error = None
             raise earlier
+        self._forget_wanted()
         self._stand_at(self.cursor.position_ts)
         if wait_ms:
             self.cursor.wait(min(wait_ms, WAIT_MS))
@@ -74,8 +77,7 @@ class _Served:
             while count < CHANGES_MAX and size < BYTES_MAX and not self._left:
                 if (batch := self._next_at_hand() if batches else self.cursor.next_batch()) is None:
                     return batches, self.cursor.position_ts, 0
-                self._rest, self._left = iter(batch[1]), len(batch[1])
-                batches.append((batch[0], writes := self.next_writes()))
+                batches.append((batch[0], writes := self._first_writes(batch[1])))
                 count += len(writes)
                 size += sum(len(value) for _, value, _ in writes if value)
         except PhantomError as error:
@@ -83,6 +85,14 @@ class _Served:
                 raise
             self._error, self._left = error, 0
         return batches, batches[-1][0], self._left
+
+    def _first_writes(self, writes: Any) -> list[Write]:
+        """All writes of a small batch, or the first portion of a large one."""
+        writes = writes.contents() if type(writes) is Spool else writes
+        if type(writes) is list and len(writes) <= CHANGES_MAX:
+            return writes
+        self._rest, self._left = iter(writes), len(writes)
+        return self.next_writes()
 
     def next_writes(self) -> list[Write]:
         """The next portion of the last batch."""
@@ -124,15 +134,11 @@ class ServedFeeds:
 
     def _open(self, request: tuple[int, int, int | None, int]) -> int:
         number, prefix, from_ts, most_batch_bytes = request
-        cursor = open_feed(
-            self._store,
-            prefix,
-            from_ts,
-            most_batch_bytes,
-            wanted=lambda until: self._ask(WANTED, (number, until)),
-            new_batch=spilling_batches(self._store),
-        )
-        self._feeds[number] = _Served(self._store, cursor)
+        # The cursor asks whenever a commit goes from one table or index to another, which may be at each write.
+        wanted = lru_cache(1)(lambda until: self._ask(WANTED, (number, until)))
+        new_batch = spilling_batches(self._store)
+        cursor = open_feed(self._store, prefix, from_ts, most_batch_bytes, wanted=wanted, new_batch=new_batch)
+        self._feeds[number] = _Served(self._store, cursor, wanted.cache_clear)
         return cursor.position_ts if from_ts is None else min(from_ts, cursor.position_ts)
 
     def _hurry(self, number: int) -> None:

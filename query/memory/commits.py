@@ -6,11 +6,12 @@ A program that uses only keys and values loads this too, so it imports nothing o
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from itertools import starmap
 from operator import eq
-from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, TypeVar, overload
 
-from phantomdb.core.storage.feed import Batch, Change, NewBatch, Writes, batches_of, open_feed
+from phantomdb.core.storage.feed import Batch, Change, NewBatch, batches_of, open_feed
 from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.query._ext.rows.spilling import Spool
 from phantomdb.query.memory_account import Limits, assume
@@ -20,11 +21,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 PURPOSE = "commit"  # its holder in pg_stat_memory
-
-
-def spilling_batch() -> Spool[object]:
-    """A collection for the writes of a commit, which draws on the account of memory."""
-    return Spool(PURPOSE)
+# Makes a collection for the writes of a commit, which draws on the account of memory.
+spilling_batch: Callable[[], Spool[object]] = partial(Spool, PURPOSE)
 
 
 def spilling_batches(store: Store) -> NewBatch:
@@ -73,7 +71,6 @@ def watch_keys(store: Store, since: int | None, timeout_s: float | None) -> Iter
     return batches_of(open_feed(store, KV_PREFIX, since, new_batch=spilling_batches(store)), timeout_s, _key_changes)
 
 
-def _key_changes(writes: Writes) -> Sequence[Change]:
-    if type(writes) is not list:
-        writes = cast("Spool[Any]", writes).contents()
+def _key_changes(writes: Any) -> Sequence[Change]:
+    writes = writes.contents() if type(writes) is Spool else writes
     return tuple(starmap(Change, writes)) if type(writes) is list else SpooledChanges(writes, Change._make)

@@ -21,6 +21,7 @@ from phantomdb.backups.places import Content, Folder
 from phantomdb.backups.point_in_time import restore_as_of
 from phantomdb.backups.writer import Writer
 from phantomdb.query import memory_account as account
+from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.consumers import tables
 from phantomdb.query.executors.copies.changes import ChangedKeys
 from phantomdb.query.feeds import parts
@@ -156,6 +157,18 @@ def test_a_worker_gets_a_commit_in_portions_and_skips_none_after_a_failure(
             for error in (errors.OutOfQueryMemory, errors.DatabaseClosed):
                 with pytest.raises(error):
                     feed.next_batch()
+
+
+@pytest.mark.slow
+def test_the_owner_does_not_ask_a_worker_for_its_tables_at_each_write(tmp_path: Path) -> None:
+    asked = list[int]()
+    with owned(tmp_path) as one:
+        one.db.sql("CREATE TABLE note (id int PRIMARY KEY, n int); CREATE INDEX ON note (n)")
+        with closing(changes.spilling_feed(one.worker().store, ROWS_PREFIX, None, asked.append)) as feed:
+            with one.db.transaction() as txn:
+                for n in range(ROWS):
+                    txn.sql("INSERT INTO note VALUES (?, ?)", [n, n])
+            assert len(feed.next_batch()[1]) == 2 * ROWS and 0 < len(asked) < 10
 
 
 def test_a_watch_of_keys_reads_a_commit_from_a_file_and_a_client_joins_its_parts(
