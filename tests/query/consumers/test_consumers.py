@@ -81,6 +81,7 @@ def test_versions_go_once_they_are_acknowledged_or_the_consumer_is_dropped(db: p
     assert names(db) == []
 
 
+@pytest.mark.own_store("opens a cursor on the engine")
 def test_a_backlog_is_read_in_windows_and_in_order(
     db: phantomdb.Database, opened: Opener, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -209,6 +210,7 @@ def test_new_rows_do_not_count_beside_small_ones_that_are_replaced(opened: Opene
 
 
 @pytest.mark.parametrize(("fact", "value"), [("is_low", True), ("free_bytes", 10_000)])
+@pytest.mark.own_store("changes the reserve of the disk")
 def test_a_backlog_is_kept_on_a_disk_that_runs_low(db: phantomdb.Database, fact: str, value: object) -> None:
     pending(db)
     db.sql("INSERT INTO item VALUES (1, 'a')")
