@@ -327,7 +327,8 @@ class SessionState(SessionFields):
         if (rows := state.rows) is None or rows._pending is not None or state.is_failed or self.commit_leaves_state:
             return False
         has_definitions = rows.transaction._changes_catalog or rows.transaction.holder.for_commit
-        has_definitions = has_definitions or self.private_objects  # whose counters the commit may have to delete
+        if self.private_objects:  # of an earlier transaction; the commit may have to delete their counters
+            return False
         return not (self.commits or backend.listener or backend.is_terminated or has_definitions)
 
     @property
