@@ -58,7 +58,7 @@ cdef bint routes_commit(Engine engine, uint64_t term, const ReadSet *reads, cons
 
 cdef object routing_of(Engine engine):
     if engine.routing is None:
-        raise_status(fail(INVALID, "the rows of a sharded table are in the groups of its cluster, not in this folder "
+        raise_status(fail(INVALID, "the rows of a sharded table are in the shards of its cluster, not in this folder "
                           "alone; ask a node of the cluster", NULL, <uint64_t> NO_OFFSET))
     return engine.routing
 

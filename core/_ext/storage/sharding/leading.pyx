@@ -650,7 +650,7 @@ cdef class LeadingEngine:
             share = &needed[self.engine.partition_of(operation.hash_prefix) % HASH_SLOT_COUNT]
             share[0] += memtable_entry_bytes(operation.key_size, min(operation.value_size, self.engine.value_threshold))
             if share[0] > self.engine.batch_bytes_max * 3 // 4:
-                checked(fail(TOO_LARGE, "the transaction does not fit the memtables of a group; give its nodes a "
+                checked(fail(TOO_LARGE, "the transaction does not fit the memtables of a shard; give its nodes a "
                              "larger memtable_bytes", NULL, <uint64_t> NO_OFFSET))
 
     cdef int check_intents(self, Checks checks, Intents *own) noexcept nogil:
