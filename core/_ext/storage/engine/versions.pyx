@@ -20,6 +20,7 @@ from phantomdb.core._ext.support cimport FEED_LOST, NO_MEMORY, NO_OFFSET, fail, 
 
 cdef enum:
     CHANGE_BYTES = 300               # approximate memory of a change, besides its key and value
+    BATCH_BYTES = 400                # of a commit in a window, besides its changes
     READAHEAD_BYTES = 128 << 10
 
 WINDOW_BYTES = 64 << 20
@@ -122,7 +123,8 @@ cdef class Versions:
             batches[ts].append(write)
         while self.advance():
             if (ts := self.merged.ts) not in batches:
-                batches[ts], sizes[ts] = new_batch(), 0
+                batches[ts], sizes[ts] = new_batch(), BATCH_BYTES
+                size += BATCH_BYTES
             elif batches[ts] is None:
                 continue
             batches[ts].append(write := self.write())
