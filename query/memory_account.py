@@ -4,7 +4,8 @@
     require()    for those that cannot       may overdraw that part; then caches are dropped, and others spill or wait
 
 The session that holds the most never waits for memory, so those that do cannot block each other. They wait for as long
-as the largest holder is at work, also for room in the temporary files.
+as the largest holder is at work, also for room in the temporary files. Work without a statement's context, such as the
+stages of a pipeline, counts by its thread in place of its session.
 
 Each collection of rows (query/_ext/rows/spilling/) opens a Claim once it has outgrown its first megabyte. The claims of
 all databases of the process add up, and each is held to the options of its own database. The account has no lock, which
@@ -14,7 +15,9 @@ a forked child could inherit: threads that ask at the same moment may each get t
 from __future__ import annotations
 
 import gc
+import math
 import os
+import threading
 import time
 import weakref
 from collections import Counter
@@ -90,12 +93,22 @@ class Claim:
     def __init__(self, purpose: str, limits: Limits, shrink_caches: Callable[[], None] | None = None) -> None:
         self.purpose, self._limits = purpose, limits
         self.process_id = 0 if (statement := context.running()) is None else statement.process_id
-        self._is_at_work = _work_of(statement)
+        self._runs, self._thread, self._asked_s = _work_of(statement), threading.get_ident(), -math.inf
         self._shrink_caches = None if shrink_caches is None else weakref.WeakMethod(shrink_caches)
         self.memory_bytes = self.file_bytes = 0
         self._most_granted = limits.shared_bytes
         key, forget = id(self), _claims.pop
         _claims[key] = weakref.ref(self, lambda _: forget(key, None))
+
+    @property
+    def _owner(self) -> int:
+        return self.process_id or -self._thread
+
+    def _is_at_work(self) -> bool:
+        """Without a session, only a recent request tells."""
+        if self.process_id:
+            return self._runs()
+        return time.monotonic() < self._asked_s + WAIT_S and not stopping.is_waiting(self._thread)
 
     def confine(self, memory_bytes: int, file_bytes: int, folder: str | None) -> None:
         """Lets grow() grant no more than `memory_bytes`, and sets the limit and the folder of its files."""
@@ -134,11 +147,11 @@ class Claim:
     def require(self, size: int) -> int:
         """Like grow(), but it grants `size` or raises OutOfQueryMemory. It waits for others to make room."""
         most = self._limits.most_bytes
-        own = sum([claim.memory_bytes for claim in claims() if claim.process_id == self.process_id]) - self.memory_bytes
+        own = sum([claim.memory_bytes for claim in claims() if claim._owner == self._owner]) - self.memory_bytes
         if size + own > most:
             raise OutOfQueryMemory(
-                f"the values of one group, array or distinct() need more than the {most >> 20} MiB that a session "
-                "may take: collect fewer at once, or raise memory_bytes"
+                f"the values of one group, array, lookup or distinct() need more than the {most >> 20} MiB that a "
+                "session may take: collect fewer at once, or raise memory_bytes"
             )
         if size + self._of_others() > self._limits.shared_bytes and self._shrink_caches is not None:
             shrink, self._shrink_caches = self._shrink_caches(), None
@@ -149,7 +162,7 @@ class Claim:
                 f"sessions that are idle or waiting hold the {most >> 20} MiB that statements may take: try again "
                 "when pg_stat_memory shows less, or raise memory_bytes"
             )
-        ahead = min(most - own, size + size // STEPS)
+        ahead, self._asked_s = min(most - own, size + size // STEPS), time.monotonic()
         self.memory_bytes = ahead if self._may_overdraw(ahead) else size
         return self.memory_bytes
 
@@ -157,10 +170,10 @@ class Claim:
         """The sessions other than the largest keep to half of the limit, so that all stay within one and a half."""
         held = Counter[int]()
         for claim in claims():
-            held[claim.process_id] += claim.memory_bytes
-        if held[self.process_id] == max(held.values(), default=0):
+            held[claim._owner] += claim.memory_bytes
+        if held[self._owner] == max(held.values(), default=0):
             return True
-        held[self.process_id] += size - self.memory_bytes
+        held[self._owner] += size - self.memory_bytes
         return held.total() <= min(self._limits.most_bytes, max(held.values()) + self._limits.most_bytes // 2)
 
     def _wait_until(self, has_room: Callable[[], bool], held_by: Callable[[Claim], int]) -> bool:
@@ -182,7 +195,7 @@ class Claim:
         return True
 
     def _is_largest_at_work(self, held_by: Callable[[Claim], int]) -> bool:
-        others = [claim for claim in claims() if claim.process_id != self.process_id]
+        others = [claim for claim in claims() if claim._owner != self._owner]
         return bool(others) and max(others, key=held_by)._is_at_work()
 
     def release(self) -> None:
@@ -211,7 +224,7 @@ class Claim:
         def held_by(claim: Claim) -> int:
             return claim.file_bytes if (claim._limits.file_bytes, claim._limits.folder) == (most, folder) else 0
 
-        own = sum([held_by(claim) for claim in claims() if claim.process_id == self.process_id])
+        own = sum([held_by(claim) for claim in claims() if claim._owner == self._owner])
         if size + own > most or not self._wait_until(lambda: size + sum(map(held_by, claims())) <= most, held_by):
             raise OutOfQueryMemory("temporary files would be larger than query_temporary_bytes")
         self.file_bytes += size

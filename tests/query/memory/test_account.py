@@ -65,6 +65,14 @@ def test_a_claim_leaves_as_much_as_it_takes_and_ends_with_its_object() -> None:
     assert second.grow(50) == 50
 
 
+def test_work_without_a_session_waits_for_that_of_another_thread(monkeypatch: pytest.MonkeyPatch) -> None:
+    with ThreadPoolExecutor(1) as pool:
+        other = pool.submit(Claim, "groups", LIMITS).result()
+    other.require(150)
+    monkeypatch.setattr(stopping.thread, "on_wait", lambda _begins: other.release())
+    assert Claim("groups", LIMITS).require(100) >= 100 and not other.memory_bytes
+
+
 def test_what_cannot_spill_waits_for_others_to_make_room() -> None:
     others, waits = [Claim("groups", LIMITS)], threading.Event()
     others[0].process_id = 7
