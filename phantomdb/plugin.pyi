@@ -19,7 +19,7 @@ from phantomdb.core.support.clock import utc_now
 from phantomdb.query._ext.prepared import RunCounter
 from phantomdb.query._ext.rows import EntryReader
 from phantomdb.query._ext.rows.documents import Matcher
-from phantomdb.query._ext.rows.spilling import Holding, KeyCounts, KeyedSpool, Sorter, Spool, size_of, spooled
+from phantomdb.query._ext.rows.spilling import Holding, KeyCounts, KeyedSpool, Sorter, Spool, Tally, size_of, spooled
 from phantomdb.query._ext.values import FieldMismatch
 from phantomdb.query.activity.mistakes import is_mistake, report_mistake
 from phantomdb.query.catalog.catalog import Catalog
@@ -315,6 +315,7 @@ __all__ = [  # noqa: RUF022
     "KeyedSpool",
     "Sorter",
     "Spool",
+    "Tally",
     "size_of",
     "TableWriter",
     "RowBatch",

@@ -61,7 +61,7 @@ from phantomdb.frontends.document.tailing import Batch, read_on
 from phantomdb.frontends.document.updates.compiler import fast_update
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, Timestamp, order_key
 from phantomdb.frontends.document.watching import ChangeStream
-from phantomdb.plugin import Definitions, Holding, LimitExceeded, UniqueViolation, counted
+from phantomdb.plugin import Definitions, Holding, LimitExceeded, UniqueViolation, counted, spooled
 from phantomdb.query._ext.rows import STALE
 from phantomdb.query._ext.rows.documents import COUNT, DOCUMENTS
 from phantomdb.query.engine.counts import FEW_ROWS
@@ -129,7 +129,8 @@ def _distinct_values(documents: Iterable[Document], path: tuple[str, ...], types
 
 def _aggregated(core: Session, aggregation: Aggregation, hint: Hint) -> Iterator[Document]:
     with all_tables(core) as rows:
-        yield from map(unscored, aggregation.run(rows, hint))
+        for document in aggregation.run(rows, hint):
+            yield document if type(document) is dict else unscored(document)
     aggregation.close()
 
 
@@ -315,7 +316,7 @@ class Collection(CollectionHandle):
                 return Aggregation(core, self.name, pipeline, let, None, locale).explain(rows, hint)
 
         documents = _aggregated(core, aggregation, hint)
-        first = list(itertools.islice(documents, FIRST_BATCH))
+        first = spooled(itertools.islice(documents, FIRST_BATCH), "result")
         return CommandCursor(first if len(first) < FIRST_BATCH else itertools.chain(first, documents), explain)
 
     def _replace_collection(self, name: str, documents: Sequence[Document]) -> None:

@@ -71,6 +71,7 @@ from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document, decode_value, long, stored
 from phantomdb.plugin import (
     AccessPath,
+    Holding,
     InsufficientPrivilege,
     PipelineView,
     StatementTimeout,
@@ -331,16 +332,18 @@ class Aggregation:
         if self._search is not None:
             return self._search.run(self._documents(self.name), hint)
         if self._facets:
+            counted = Holding("$facet").counted
+            parts = self._facets.items()
             return self._run_behind(
-                [{title: list(map(unscored, part.run(rows, hint))) for title, part in self._facets.items()}]
+                [{title: list(map(counted, map(unscored, part.run(rows, hint)))) for title, part in parts}]
             )
         if (few := self._read_few(hint)) is not None:
             return self._run(item.document for item in few[0])
         if self._has_source or (documents := self._documents(self.name)) is None:
             return self._run(())
-        if (counted := self._counted) is not None:
+        if (name := self._counted) is not None:
             count = documents.count(self._filter, hint)
-            return iter([{counted: count}] if count else [])
+            return iter([{name: count}] if count else [])
         return self._by_best_way(rows, documents, hint)[0]
 
     def _by_best_way(

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import CommandNotSupported, ExpressionError
 from phantomdb.frontends.document.values import MISSING, Document, Missing
+from phantomdb.plugin import size_of
 
 KINDS = ANY_SCORE, TEXT_SCORE, SEARCH_SCORE, VECTOR_SCORE = "score", "textScore", "searchScore", "vectorSearchScore"
 _UNSUPPORTED = """geoNearDistance geoNearPoint indexKey randVal recordId scoreDetails searchHighlights
@@ -21,6 +22,13 @@ class Scored(Document):
     __slots__ = ("kind", "score")
     kind: str
     score: float
+
+    def __sizeof__(self) -> int:
+        return size_of(dict(self))
+
+    def spilled_as(self) -> tuple[object, tuple[object, ...]]:
+        """For temporary files: query/_ext/rows/spilling/codec.pyx."""
+        return scored, (dict(self), self.kind, self.score)
 
 
 def scored(document: Document, kind: str, score: float | None) -> Document:

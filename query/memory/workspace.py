@@ -6,7 +6,6 @@ budget of a request. They also hold for rows that are read after their statement
 
 from __future__ import annotations
 
-import heapq
 from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from typing import Any, TypeVar
@@ -17,7 +16,6 @@ from phantomdb.query._ext.rows.spilling import Sorter
 from phantomdb.query.memory_account import Claim, claim_for
 
 T = TypeVar("T")
-FEW_ROWS = 10_000  # up to this limit, a sort keeps only the first rows in a heap
 
 
 class Workspace(Struct, frozen=True):
@@ -43,9 +41,11 @@ class Workspace(Struct, frozen=True):
     ) -> Iterator[T]:
         """A stable sort of the items by `key`; with a `limit`, only the first ones. The results have been packed and
         unpacked. Raises OutOfQueryMemory if `file_bytes` is too small."""
-        if 0 < limit <= FEW_ROWS:
-            return map(unpack, map(pack, heapq.nsmallest(limit, items, key)))
-        return map(unpack, islice(self._sorted(items, key, pack), limit or None))
+        if not limit:
+            return map(unpack, self._sorted(items, key, pack))
+        sorter: Sorter[bytes] = Sorter([(False, False)], "sort")
+        sorter.add_first(items, key, pack, limit, lambda: self.claim("sort"))
+        return map(unpack, islice(sorter, limit))
 
     def _sorted(self, items: Iterable[T], key: Callable[[T], Any], pack: Callable[[T], bytes]) -> Iterator[bytes]:
         sorter: Sorter[bytes] = Sorter([(False, False)], "sort", self.claim("sort"))

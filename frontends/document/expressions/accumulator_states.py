@@ -8,7 +8,7 @@ from __future__ import annotations
 import heapq
 import itertools
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from decimal import Decimal
 from typing import Any, Protocol
 
@@ -17,6 +17,9 @@ from phantomdb.frontends.document.expressions.arrays import percentiles
 from phantomdb.frontends.document.expressions.base import fail, is_null
 from phantomdb.frontends.document.expressions.numbers import combine, result
 from phantomdb.frontends.document.values import DECIMAL_CONTEXT, MISSING, Document, Number, OrderKey, order_key
+from phantomdb.plugin import size_of
+
+SPARE_VALUES = 16  # that a state for the best n collects beyond twice as many, before it drops the others
 
 
 class State(Protocol):
@@ -195,7 +198,7 @@ class PickN:
                 del self.items[0]
         elif not is_null(value):
             self.items.append(value)
-            if len(self.items) > 2 * self.count + 16:
+            if len(self.items) > 2 * self.count + SPARE_VALUES:
                 self.items = self.best()
 
     def best(self) -> list[object]:
@@ -214,7 +217,7 @@ class PickSorted:
 
     def add(self, value: Any) -> None:
         self.items.append(value)
-        if len(self.items) > 2 * (self.limit or 1) + 16:
+        if len(self.items) > 2 * (self.limit or 1) + SPARE_VALUES:
             self.items = self.best()
 
     def best(self) -> list[tuple[Any, object]]:
@@ -240,6 +243,12 @@ class Percentile:
     def result(self) -> object:
         results = percentiles(self.items, self.wanted)
         return results[0] if self.is_median else results
+
+
+def held_bytes(states: Iterable[State]) -> int:
+    """The memory of the values that the states keep. size_of() would look only at some items of a long list."""
+    parts = [part for state in states for part in vars(state).values()]
+    return sum([8 * len(part) + sum(map(size_of, part)) if type(part) is list else size_of(part) for part in parts])
 
 
 def percentile_shares(name: str, argument: Mapping[str, object]) -> list[float]:

@@ -14,6 +14,7 @@ from msgspec import Struct
 from phantomdb.frontends.document.errors import CommandNotSupported
 from phantomdb.frontends.document.expressions.accumulator_states import (
     SIMPLE,
+    SPARE_VALUES,
     Count,
     Percentile,
     PickN,
@@ -31,8 +32,10 @@ class Accumulator(Struct, frozen=True):
     evaluate: Evaluate  # the value a document adds
     start: Callable[[], State]
     gathers: bool = False  # its state grows with each document
+    most_values: int = 1  # that its state keeps otherwise; 0: only numbers of its own
 
 
+_SUMMING = ("$sum", "$avg", "$stdDevPop", "$stdDevSamp")
 _COUNTED = ("$firstN", "$lastN", "$minN", "$maxN")
 _SORTED = ("$top", "$topN", "$bottom", "$bottomN")
 ACCUMULATORS: tuple[str, ...] = (*SIMPLE, "$count", *_COUNTED, *_SORTED, "$median", "$percentile")
@@ -52,11 +55,12 @@ def compile_accumulator(
             if len(argument) != 1:
                 raise fail(40237, f"The {name} accumulator is a unary operator")
             argument = argument[0]
-        return Accumulator(compile_evaluate(argument, names), SIMPLE[name], name in ("$push", "$addToSet"))
+        gathers, most_values = name in ("$push", "$addToSet"), 0 if name in _SUMMING else 1
+        return Accumulator(compile_evaluate(argument, names), SIMPLE[name], gathers, most_values)
     if name == "$count":
         if argument != {}:
             raise fail(9, "$count takes no arguments, i.e. $count:{}")
-        return Accumulator(lambda _document, _variables: None, Count)
+        return Accumulator(lambda _document, _variables: None, Count, most_values=0)
     if name in UNSUPPORTED_ACCUMULATORS:
         raise CommandNotSupported(f"{name} is not supported")
     if name not in ACCUMULATORS:
@@ -67,7 +71,9 @@ def compile_accumulator(
     if name in _COUNTED:
         _check_names(name, argument, ("input", "n"), ())
         count = need_count(compile_evaluate(argument["n"], names)({}, {"ROOT": {}, **variables}), name)
-        return Accumulator(compile_evaluate(argument["input"], names), lambda: PickN(name, count))
+        return Accumulator(
+            compile_evaluate(argument["input"], names), lambda: PickN(name, count), False, 2 * count + SPARE_VALUES
+        )
     if name in _SORTED:
         return _compile_sorted(name, argument, names, variables)
     _check_names(name, argument, ("input", "method") if name == "$median" else ("input", "method", "p"), ())
@@ -97,4 +103,5 @@ def _compile_sorted(
     return Accumulator(
         lambda document, variables: (key(document), output(document, variables)),
         lambda: PickSorted(name.startswith("$top"), count),
+        most_values=2 * (count or 1) + SPARE_VALUES,
     )

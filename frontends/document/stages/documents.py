@@ -34,7 +34,7 @@ from phantomdb.frontends.document.stages.base import (
     stage,
 )
 from phantomdb.frontends.document.values import MISSING, Document
-from phantomdb.plugin import spooled
+from phantomdb.plugin import Holding, spooled
 
 # -------------------------------------------------------------------- one document at a time
 
@@ -229,20 +229,15 @@ def count_stage(argument: object, _context: Context) -> Stage:
 
 
 @stage("$sample")
-def sample_stage(argument: object, _context: Context) -> Stage:
+def sample_stage(argument: object, context: Context) -> Stage:
+    """Reservoir sampling by random keys: the documents with the least keys are a uniform sample, in random order."""
     if not isinstance(argument, Mapping) or set(argument) != {"size"}:
         raise fail(28745, "the $sample stage specification must be an object with the field 'size'")
     size = count_of("$sample", argument["size"], 0)
 
     def run(documents: Iterable[Document]) -> Iterator[Document]:
-        kept: list[Document] = []
-        for index, document in enumerate(documents):
-            if index < size:
-                kept.append(document)
-            elif (position := random.randrange(index + 1)) < size:
-                kept[position] = document
-        random.shuffle(kept)
-        yield from kept
+        if size:
+            yield from context.sort(documents, lambda _document: random.random(), size)
 
     return run
 
@@ -272,7 +267,8 @@ def facet_stage(argument: object, context: Context) -> Stage:
 
     def run(documents: Iterable[Document]) -> Iterator[Document]:
         held = spooled(documents, "pipeline")
-        yield {name: list(map(unscored, pipeline(held))) for name, pipeline in pipelines.items()}
+        counted = Holding("$facet").counted
+        yield {name: list(map(counted, map(unscored, pipeline(held)))) for name, pipeline in pipelines.items()}
 
     return run
 

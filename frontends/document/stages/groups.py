@@ -8,21 +8,22 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain
 
 from phantomdb.frontends.document.errors import CommandNotSupported
-from phantomdb.frontends.document.expressions.accumulator_states import Count, Deviation, First, State, Sum
+from phantomdb.frontends.document.expressions.accumulator_states import First, State, held_bytes
 from phantomdb.frontends.document.expressions.base import Variables, fail
 from phantomdb.frontends.document.expressions.compiler import compile_evaluate
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.stages.accumulators import Accumulator, compile_accumulator
 from phantomdb.frontends.document.stages.base import Context, Stage, evaluated, stage
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
-from phantomdb.plugin import KeyCounts, KeyedSpool, Sorter, size_of, spooled
+from phantomdb.plugin import KeyCounts, KeyedSpool, Sorter, Tally, size_of, spooled
 
 GROUP_BYTES = 400  # estimate for a group, and for each of its accumulators
 FREE_BYTES = 1 << 20  # that the groups may take however little the account has left
+EXPECTED_VALUES = 64  # at most, for which a new group claims room ahead
 
 
 class Gatherer:
-    """The accumulators of the fields of a group."""
+    """The accumulators of the fields of a group. Their states cannot spill, so a Tally counts what they keep."""
 
     def __init__(self, fields: Mapping[str, object], context: Context) -> None:
         self.context = context
@@ -33,20 +34,21 @@ class Gatherer:
             if name.startswith("$"):
                 raise fail(40236, f"The field name '{name}' cannot be an operator name")
             self.accumulators.append((name, compile_accumulator(specification, context.variables, context.variables)))
-        self._evaluates = list(enumerate([accumulator.evaluate for _, accumulator in self.accumulators]))
+        self._evaluates = [(at, one.evaluate, one.most_values) for at, (_, one) in enumerate(self.accumulators)]
         self._fresh = self.start()
-        self.keeps_values = not all(isinstance(state, (Sum, Count, Deviation)) for state in self._fresh)
+        self.keeps_values = any(most for _, _, most in self._evaluates)
+        self.picking = [(at, min(most, EXPECTED_VALUES)) for at, _, most in self._evaluates if most > 1]
 
     def start(self) -> list[State]:
         return [accumulator.start() for _, accumulator in self.accumulators]
 
-    def add(self, states: list[State], document: Document, scope: Variables | None = None) -> None:
+    def add(self, states: list[State], document: Document, tally: Tally, scope: Variables | None = None) -> None:
         """`scope`: the document's, if the caller has it."""
         scope = scope or self.context.scope(document)
-        for position, evaluate in self._evaluates:
+        for position, evaluate, keeps in self._evaluates:
             state = states[position]
             if type(state) is not First or not state.is_set:  # it may fail for later documents
-                state.add(evaluate(document, scope))
+                state.add(tally.counted(evaluate(document, scope)) if keeps else evaluate(document, scope))
 
     def values(self, document: Document, is_first: bool) -> list[object]:
         """What add() would add to each state."""
@@ -61,6 +63,10 @@ class Gatherer:
         for (name, _), state in zip(self.accumulators, states, strict=True):
             document[name] = state.result()
         return document
+
+
+def _held_by(groups: Mapping[OrderKey, tuple[object, list[State]]]) -> int:
+    return sum([held_bytes(states) for _, states in groups.values()])
 
 
 def _with_null(key: object) -> object:
@@ -87,27 +93,32 @@ def group_stage(argument: object, context: Context) -> Stage:
         then computed one at a time."""
         groups: dict[OrderKey, tuple[object, list[State]]] = {}
         later: KeyedSpool[OrderKey, tuple[object, bytes]] | None = None
+        states: list[State] = []
         size, claim = 0, workspace.claim("groups")
+        tally = Tally("groups", lambda: max(0, _held_by(groups) - size) if groups else held_bytes(states))
         for document in documents:
             if (value := group_by(document, scope := context.scope(document))) is MISSING:
                 value = None
             key = order_key(value)
-            if (group := groups.get(key)) is None:
-                if later is not None:
-                    later.append(key, (value, pack(document)))
-                    continue
-                group = groups[key] = (value, gatherer.start())
+            if (group := groups.get(key)) is not None:
+                gatherer.add(group[1], document, tally, scope)
+            elif later is not None:
+                later.append(key, (value, pack(document)))
+            else:
+                gatherer.add(states := gatherer.start(), document, tally, scope)
+                groups[key] = (value, states)
                 size += least_bytes + size_of(value) + (size_of(document) if gatherer.keeps_values else 0)
+                for position, count in gatherer.picking:
+                    size += count * size_of(states[position].result())
                 if size > max(FREE_BYTES, claim.memory_bytes) and size > claim.grow(size):
                     later = KeyedSpool("groups", workspace.claim("groups", takes_memory=False))
-            gatherer.add(group[1], document, scope)
         for key in list(groups):
             yield gatherer.result(*groups.pop(key))
         claim.release()
         for _, rows in later.items() if later is not None else ():
             first, states = next(rows), gatherer.start()
             for _, packed in chain([first], rows):
-                gatherer.add(states, unpack(packed))
+                gatherer.add(states, unpack(packed), tally)
             yield gatherer.result(first[0], states)
 
     def run_in_turn(documents: Iterable[Document]) -> Iterator[Document]:
@@ -118,11 +129,12 @@ def group_stage(argument: object, context: Context) -> Stage:
             key = order_key(value := evaluated(group_by, document, context))
             is_first = not keys.add(key)
             values.append(key, [value if is_first else None, *gatherer.values(document, is_first)])
+        counted = Tally("groups", lambda: held_bytes(states)).counted
         for _, rows in values.items():
             first, states = next(rows), gatherer.start()
             for _, *added in chain([first], rows):
                 for state, item in zip(states, added, strict=True):
-                    state.add(item)
+                    state.add(counted(item))
             yield gatherer.result(first[0], states)
 
     return run_in_turn if any(accumulator.gathers for _, accumulator in gatherer.accumulators) else run
@@ -189,12 +201,13 @@ def bucket_stage(argument: object, context: Context) -> Stage:
 
     def run(documents: Iterable[Document]) -> Iterator[Document]:
         groups: dict[OrderKey, tuple[object, list[State]]] = {}
+        tally = Tally("groups", lambda: _held_by(groups))
         for document in documents:
             bucket = bucket_of(document)
             key = order_key(bucket)
             if key not in groups:
                 groups[key] = (bucket, gatherer.start())
-            gatherer.add(groups[key][1], document)
+            gatherer.add(groups[key][1], document, tally)
         for key in sorted(groups):
             yield gatherer.result(*groups[key])
 
@@ -230,18 +243,15 @@ def bucket_auto_stage(argument: object, context: Context) -> Stage:
             sorter.add([key], (key, value, document))
         held = spooled(sorter, "pipeline")
         start, number, size = 0, 0, max(math.floor(len(held) / count + 0.5), 1)
-        buckets: list[tuple[object, object, list[State]]] = []
+        tally = Tally("groups", lambda: held_bytes(states))
         while start < len(held):
             end = min(start + size, len(held)) if number + 1 < count else len(held)
             while end < len(held) and held[end][0] == held[end - 1][0]:
                 end += 1
             states = gatherer.start()
             for position in range(start, end):
-                gatherer.add(states, held[position][2])
-            buckets.append((held[start][1], held[end - 1][1], states))
+                gatherer.add(states, held[position][2], tally)
+            yield gatherer.result({"min": held[start][1], "max": held[min(end, len(held) - 1)][1]}, states)
             start, number = end, number + 1
-        for index, (low, high, states) in enumerate(buckets):
-            upper = buckets[index + 1][0] if index + 1 < len(buckets) else high
-            yield gatherer.result({"min": low, "max": upper}, states)
 
     return run

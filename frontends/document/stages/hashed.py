@@ -14,7 +14,7 @@ from phantomdb.frontends.document.column_order import Types, order_key_in
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.filters.conjuncts import is_regex
 from phantomdb.frontends.document.values import Document, OrderKey
-from phantomdb.plugin import Spool
+from phantomdb.plugin import KeyedSpool, Spool
 
 MOST_DOCUMENTS = 100_000
 
@@ -28,7 +28,7 @@ class DocumentsByField:
         self._key = order_key_in(types)
         self._steps = tuple(path.split("."))
         self._documents: Spool[bytes] = Spool("hash join")
-        self._by_key: dict[OrderKey, list[int]] = {}
+        self._by_key: KeyedSpool[OrderKey, int] = KeyedSpool("hash join")
         self._ambiguous: set[int] = set()  # documents with arrays or objects at the path
         self.is_whole = not any(step.isdigit() for step in self._steps)
         for number, document in enumerate(documents if self.is_whole else ()):
@@ -40,7 +40,7 @@ class DocumentsByField:
             if len(leaves) != 1 or isinstance(leaves[0], list | dict):
                 self._ambiguous.add(number)
             for key in set(map(self._key, leaves)):
-                self._by_key.setdefault(key, []).append(number)
+                self._by_key.append(key, number)
 
     @staticmethod
     def serves(wanted: list[object]) -> bool:
@@ -50,7 +50,7 @@ class DocumentsByField:
 
     def find(self, wanted: list[object], filter_: Mapping[str, object]) -> Iterator[Document]:
         """The documents that have one of the values, in their original order."""
-        numbers = sorted({number for value in wanted for number in self._by_key.get(self._key(value), ())})
+        numbers = sorted({number for value in wanted for number in self._by_key[self._key(value)]})
         test = None if self._ambiguous.isdisjoint(numbers) else compile_filter(filter_).matches
         for number in numbers:
             document = values.decode(self._documents[number])

@@ -28,6 +28,7 @@ from phantomdb.frontends.document.stages.base import (
 from phantomdb.frontends.document.stages.hashed import DocumentsByField
 from phantomdb.frontends.document.stages.order import reordered
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
+from phantomdb.plugin import Holding
 
 
 def equality(path: str, wanted: list[object]) -> Mapping[str, object]:
@@ -120,7 +121,9 @@ def lookup_stage(argument: object, context: Context) -> Stage:
             scope = context.scope(document)
             inner.variables.update(context.variables)
             inner.variables.update({key: part(document, scope) for key, part in let.items()})
-            yield _with(document, target_steps, list(map(unscored, joined(document))))
+            counted = Holding("$lookup").counted
+            found = [counted(one if type(one) is dict else unscored(one)) for one in joined(document)]
+            yield _with(document, target_steps, found)
 
     return run
 
@@ -188,7 +191,7 @@ def graph_lookup_stage(argument: object, context: Context) -> Stage:
     depth_field = argument.get("depthField")
     target_steps = tuple(argument["as"].split("."))
 
-    def search(wanted: list[object]) -> list[Document]:
+    def search(wanted: list[object], held: Holding) -> list[Document]:
         by_id: dict[OrderKey, Document] = {}
         asked: set[OrderKey] = set()
         depth = 0
@@ -204,7 +207,7 @@ def graph_lookup_stage(argument: object, context: Context) -> Stage:
                 key = order_key(document.get("_id"))
                 if key in by_id:
                     continue
-                by_id[key] = {**document, depth_field: values.long(depth)} if depth_field else document
+                by_id[key] = held.counted({**document, depth_field: values.long(depth)} if depth_field else document)
                 for value in local_values(document, origin):
                     following.setdefault(order_key(value), value)
             wanted = [value for key, value in following.items() if key not in asked]
@@ -213,7 +216,8 @@ def graph_lookup_stage(argument: object, context: Context) -> Stage:
 
     def run(documents: Iterable[Document]) -> Iterator[Document]:
         for document in documents:
-            connected = search(_spread(start(document, context.scope(document))))
+            held = Holding("$graphLookup")
+            connected = search(_spread(start(document, context.scope(document))), held)
             yield _with(document, target_steps, connected)
 
     return run

@@ -1,7 +1,7 @@
 """$setWindowFields: values computed over the neighbours of a document in its partition.
 
 If frames begin at the start of a partition, each document adds to the same state; for other frames each document starts
-a new one."""
+a new one. A function yields its results one by one, and keeps what it needs of the whole partition in a spool."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import datetime
 import math
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from itertools import groupby
+from itertools import groupby, pairwise, repeat
 from operator import itemgetter
 from typing import Any
 
@@ -17,6 +17,7 @@ from msgspec import Struct
 
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import CommandNotSupported, FailedToParse
+from phantomdb.frontends.document.expressions.accumulator_states import held_bytes
 from phantomdb.frontends.document.expressions.base import Evaluate, fail, is_null
 from phantomdb.frontends.document.expressions.compiler import compile_evaluate, get_path
 from phantomdb.frontends.document.expressions.dates import add_units, unit_of
@@ -28,7 +29,7 @@ from phantomdb.frontends.document.sorting import compile_sort_key, sort_fields
 from phantomdb.frontends.document.stages.accumulators import ACCUMULATORS, compile_accumulator
 from phantomdb.frontends.document.stages.base import Context, Stage, evaluated, stage
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
-from phantomdb.plugin import Sorter, spooled
+from phantomdb.plugin import Sorter, Tally, spooled
 
 UNBOUNDED, CURRENT = "unbounded", "current"
 _UNIT_MS = {
@@ -41,7 +42,7 @@ _UNIT_MS = {
 }
 
 Rows = Sequence[Document]  # it may be in a file
-Compute = Callable[[Rows], Sequence[object]]  # sorted partition -> a value for each document
+Compute = Callable[[Rows], Iterator[object]]  # sorted partition -> a value for each document
 
 
 class Output(Struct, frozen=True, dict=True):
@@ -70,7 +71,7 @@ def _position(bound: Any, index: int, count: int, is_lower: bool) -> int:
     if bound == UNBOUNDED:
         return 0 if is_lower else count
     offset = 0 if bound == CURRENT else bound
-    return max(index + offset, 0) if is_lower else min(index + offset + 1, count)
+    return max(index + offset, 0) if is_lower else max(min(index + offset + 1, count), 0)
 
 
 def _bounds(window: Mapping[str, object], key: str) -> tuple[object, object]:
@@ -91,10 +92,10 @@ def _bounds(window: Mapping[str, object], key: str) -> tuple[object, object]:
     )
 
 
-def compile_frames(window: Mapping[str, object] | None, output: Output) -> Callable[[Rows], list[tuple[int, int]]]:
+def compile_frames(window: Mapping[str, object] | None, output: Output) -> Callable[[Rows], Iterator[tuple[int, int]]]:
     """A function that gives the first and last position of the frame of each document in a partition."""
     if window is None or not window:
-        return lambda rows: [(0, len(rows))] * len(rows)
+        return lambda rows: repeat((0, len(rows)), len(rows))
     for key in window:
         if key not in ("documents", "range", "unit"):
             raise FailedToParse(f"'window' field that has an unknown argument: {key}")
@@ -104,17 +105,16 @@ def compile_frames(window: Mapping[str, object] | None, output: Output) -> Calla
         low, high = _bounds(window, "documents")
         if (low, high) != (UNBOUNDED, UNBOUNDED):
             output.need_sort("Document-based bounds")
-        return lambda rows: [
+        return lambda rows: (
             (_position(low, index, len(rows), True), _position(high, index, len(rows), False))
             for index in range(len(rows))
-        ]
+        )
     low, high = _bounds(window, "range")
     unit = unit_of(window["unit"], "window") if "unit" in window else None
     path = output.only_path
 
-    def frames(rows: Rows) -> list[tuple[int, int]]:
-        keys = [order_key(None if (value := get_path(row, path)) is MISSING else value) for row in rows]
-        ranges = []
+    def frames(rows: Rows) -> Iterator[tuple[int, int]]:
+        keys = spooled((order_key(None if (at := get_path(row, path)) is MISSING else at) for row in rows), "window")
         for row in rows:
             value = get_path(row, path)
             if unit is None and not values.is_number(value):
@@ -129,8 +129,7 @@ def compile_frames(window: Mapping[str, object] | None, output: Output) -> Calla
                 )
             start = 0 if low == UNBOUNDED else bisect_left(keys, order_key(_shifted(value, low, unit)))
             end = len(rows) if high == UNBOUNDED else bisect_right(keys, order_key(_shifted(value, high, unit)))
-            ranges.append((start, end))
-        return ranges
+            yield start, end
 
     return frames
 
@@ -146,27 +145,31 @@ def _shifted(value: Any, bound: Any, unit: str | None) -> object:
 # -------------------------------------------------------------------- functions
 
 
+def _between(held: Sequence[Any], start: int, end: int) -> Iterable[Any]:
+    """A slice of a list or a spool."""
+    return held[start:end] if type(held) is list else map(held.__getitem__, range(start, end))
+
+
 def _accumulating(name: str, argument: object, window: Mapping[str, Any] | None, output: Output) -> Compute:
     accumulator = compile_accumulator({name: argument}, output.context.variables, output.context.variables)
     frames = compile_frames(window, output)
     # MongoDB gives a moving sum of longs as an int where it fits.
     is_narrowed = name == "$sum" and window and window.get("documents", window.get("range"))[0] != UNBOUNDED
 
-    def compute(rows: Rows) -> list[object]:
-        adds = [accumulator.evaluate(row, output.context.scope(row)) for row in rows]
-        results: list[Any] = []
-        growing, done = accumulator.start(), 0  # for frames that begin with the partition
-        last: tuple[int, int] | None = None
+    def compute(rows: Rows) -> Iterator[object]:
+        adds = spooled((accumulator.evaluate(row, output.context.scope(row)) for row in rows), "window")
+        state = growing = accumulator.start()  # for frames that begin with the partition
+        counted = Tally("window", lambda: held_bytes({state, growing})).counted
+        done, last, result = 0, None, None
         for start, end in frames(rows):
-            if (start, end) == last:
-                results.append(results[-1])
-                continue
-            state = growing if start == 0 else accumulator.start()
-            for value in adds[done if start == 0 else start : end]:
-                state.add(value)
-            done, last = end if start == 0 else done, (start, end)
-            results.append(state.result())
-        return [int(total) if values.is_long(total) else total for total in results] if is_narrowed else results
+            if (start, end) != last:
+                state = growing if start == 0 else accumulator.start()
+                for value in _between(adds, done if start == 0 else start, end):
+                    state.add(counted(value) if accumulator.most_values else value)
+                done, last, result = end if start == 0 else done, (start, end), state.result()
+                if is_narrowed and values.is_long(result):
+                    result = int(result)
+            yield result
 
     return compute
 
@@ -177,21 +180,13 @@ def _ranking(name: str, argument: object, output: Output) -> Compute:
     output.need_sort(name)
     key = compile_sort_key(output.sort_by or {})
 
-    def compute(rows: Rows) -> list[int]:
-        ranks: list[int] = []
-        dense, last = 0, None
-        for index, row in enumerate(rows):
+    def compute(rows: Rows) -> Iterator[int]:
+        rank, last = 0, None
+        for number, row in enumerate(rows, 1):
             here = key(row)
-            is_new = index == 0 or here != last
-            last, dense = here, dense + is_new
-            ranks.append(
-                index + 1
-                if name == "$documentNumber" or (is_new and name == "$rank")
-                else dense
-                if name == "$denseRank"
-                else ranks[-1]
-            )
-        return ranks
+            if number == 1 or name == "$documentNumber" or here != last:
+                rank, last = rank + 1 if name == "$denseRank" else number, here
+            yield rank
 
     return compute
 
@@ -205,9 +200,9 @@ def _shift(argument: object, output: Output) -> Compute:
         raise FailedToParse("'$shift:by' field must be an integer")
     default = evaluated(compile_evaluate(argument.get("default")), {}, output.context)
 
-    def compute(rows: Rows) -> list[object]:
-        outputs = [evaluated(evaluate, row, output.context) for row in rows]
-        return [outputs[index + by] if 0 <= index + by < len(rows) else default for index in range(len(rows))]
+    def compute(rows: Rows) -> Iterator[object]:
+        outputs = spooled((evaluated(evaluate, row, output.context) for row in rows), "window")
+        return (outputs[index + by] if 0 <= index + by < len(rows) else default for index in range(len(rows)))
 
     return compute
 
@@ -242,26 +237,24 @@ def _slope(name: str, argument: object, window: Mapping[str, object] | None, out
         (compile_frames(window, output)),
     )
 
-    def compute(rows: Rows) -> list[object]:
-        points = [_point(row, path, evaluate, output, unit) for row in rows]
-        results: list[object] = []
+    def compute(rows: Rows) -> Iterator[object]:
+        points = spooled((_point(row, path, evaluate, output, unit) for row in rows), "window")
         for start, end in frames(rows):
             if name == "$derivative":
                 (x, a), (y, b) = (points[start], points[end - 1]) if end > start else ((0.0, None), (0.0, None))
                 if end - start > 1 and x != y and values.is_number(a) and values.is_number(b):
-                    results.append(combine(lambda p, q: p / q, combine(lambda p, q: p - q, b, a), y - x))
+                    yield combine(lambda p, q: p / q, combine(lambda p, q: p - q, b, a), y - x)
                 else:
-                    results.append(None)
+                    yield None
             else:
-                results.append(_area([point for point in points[start:end] if values.is_number(point[1])]))
-        return results
+                yield _area(spooled((at for at in _between(points, start, end) if values.is_number(at[1])), "window"))
 
     return compute
 
 
-def _area(points: list[tuple[float, Any]]) -> object:
+def _area(points: Sequence[tuple[float, Any]]) -> object:
     total: Any = None if not points else 0.0
-    for (x, a), (y, b) in zip(points, points[1:], strict=False):
+    for (x, a), (y, b) in pairwise(points):
         total = combine(
             lambda p, q: p + q, total, combine(lambda p, q: p * q, combine(lambda p, q: p + q, a, b), (y - x) / 2)
         )
@@ -283,8 +276,7 @@ def _moving_average(argument: Any, output: Output) -> Compute:
             raise FailedToParse("'alpha' must be between 0 and 1 (exclusive)")
     evaluate = compile_evaluate(argument["input"], output.context.variables)
 
-    def compute(rows: Rows) -> list[object]:
-        results: list[object] = []
+    def compute(rows: Rows) -> Iterator[object]:
         average: Any = None
         for row in rows:
             value = evaluate(row, output.context.scope(row))
@@ -298,8 +290,7 @@ def _moving_average(argument: Any, output: Output) -> Compute:
                         combine(lambda a, b: a * b, average, 1 - weight),
                     )
                 )
-            results.append(average)
-        return results
+            yield average
 
     return compute
 
@@ -310,23 +301,23 @@ def _covariance(name: str, argument: object, window: Mapping[str, object] | None
     first, second = (compile_evaluate(item, output.context.variables) for item in argument)
     frames, is_sample = compile_frames(window, output), name == "$covarianceSamp"
 
-    def compute(rows: Rows) -> list[object]:
-        pairs = [(first(row, scope), second(row, scope)) for row in rows for scope in (output.context.scope(row),)]
-        results: list[object] = []
+    def compute(rows: Rows) -> Iterator[object]:
+        scoped = ((row, output.context.scope(row)) for row in rows)
+        pairs = spooled(((first(row, scope), second(row, scope)) for row, scope in scoped), "window")
         for start, end in frames(rows):
-            usable = [
+            numbers = (
                 (float(values.number_of(a)), float(values.number_of(b)))
-                for a, b in pairs[start:end]
+                for a, b in _between(pairs, start, end)
                 if values.is_number(a) and values.is_number(b)
-            ]
+            )
+            usable = spooled(numbers, "window")
             divisor = len(usable) - is_sample
             if divisor < 1:
-                results.append(None)
+                yield None
                 continue
             mean_a = math.fsum(a for a, _ in usable) / len(usable)
             mean_b = math.fsum(b for _, b in usable) / len(usable)
-            results.append(math.fsum((a - mean_a) * (b - mean_b) for a, b in usable) / divisor)
-        return results
+            yield math.fsum((a - mean_a) * (b - mean_b) for a, b in usable) / divisor
 
     return compute
 
@@ -335,14 +326,12 @@ def _carried(argument: object, output: Output) -> Compute:
     """$locf: the last value that was neither null nor missing."""
     evaluate = compile_evaluate(argument, output.context.variables)
 
-    def compute(rows: Rows) -> list[object]:
-        results: list[object] = []
+    def compute(rows: Rows) -> Iterator[object]:
         last: object = None
         for row in rows:
             value = evaluate(row, output.context.scope(row))
             last = last if is_null(value) else value
-            results.append(last)
-        return results
+            yield last
 
     return compute
 
@@ -359,16 +348,23 @@ def _linear(argument: object, output: Output) -> Compute:
             raise fail(605001, "$linearFill needs a sortBy field of numbers or dates")
         return float(values.number_of(value))
 
-    def compute(rows: Rows) -> list[object]:
-        filled = [evaluated(evaluate, row, output.context) for row in rows]
-        present = [index for index, value in enumerate(filled) if value is not None]
-        positions = [position(row) for row in rows]
-        for left, right in zip(present, present[1:], strict=False):
-            for index in range(left + 1, right):
-                share = (positions[index] - positions[left]) / (positions[right] - positions[left])
-                step = combine(lambda a, b: a * b, combine(lambda a, b: a - b, filled[right], filled[left]), share)
-                filled[index] = combine(lambda a, b: a + b, filled[left], step)
-        return filled
+    def compute(rows: Rows) -> Iterator[object]:
+        points = spooled(((position(row), evaluated(evaluate, row, output.context)) for row in rows), "window")
+        done, left, low = 0, 0.0, None
+        for index, (right, high) in enumerate(points):
+            if high is None:
+                continue
+            for at, _ in _between(points, done, index):
+                if low is None:
+                    yield None
+                else:
+                    rise = combine(lambda a, b: a - b, high, low)
+                    yield combine(
+                        lambda a, b: a + b, low, combine(lambda a, b: a * b, rise, (at - left) / (right - left))
+                    )
+            yield high
+            done, left, low = index + 1, right, high
+        yield from repeat(None, len(points) - done)
 
     return compute
 
@@ -451,10 +447,11 @@ def set_window_fields_stage(argument: Any, context: Context) -> Stage:
         for rows in partitions(documents, by, context):
             ordered = spooled(context.sort(rows, key), "window") if key is not None else rows
             computed = [(route, compute(ordered)) for route, compute in fields]
-            for index, original in enumerate(ordered):
+            for original in ordered:
                 document = original
                 for route, results in computed:
-                    document = route.change(document, lambda _old, value=results[index]: value)  # type: ignore[misc]
+                    result = next(results)
+                    document = route.change(document, lambda _old, value=result: value)  # type: ignore[misc]
                 yield scored_like(original, document)
 
     return run

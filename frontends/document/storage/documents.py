@@ -43,6 +43,7 @@ from phantomdb.plugin import (
     RowTransaction,
     UniqueViolation,
     document_search,
+    size_of,
     utc_now,
 )
 from phantomdb.query._ext.rows.documents import COUNT, ROWS, DocumentScan
@@ -75,6 +76,9 @@ class Match(Struct):
     row: Row | None = None
     data: bytes = b""
     score: float | None = None
+
+    def __sizeof__(self) -> int:
+        return size_of((self.row_key, self.document, self.row, self.data))
 
     @property
     def scored(self) -> Document:

@@ -1,5 +1,6 @@
 """Counts the bytes of a collection of rows against the budget, and gives it files."""
 
+from collections.abc import Callable, Iterable, Iterator
 from typing import TypeVar, final
 
 from phantomdb.query.memory_account import Claim
@@ -19,6 +20,15 @@ class Holding:
     def __init__(self, purpose: str, claim: Claim | None = None) -> None: ...
     def counted(self, value: _T) -> _T:
         """Returns a value that cannot spill, and counts it. Raises OutOfQueryMemory."""
+
+@final
+class Tally(Holding):
+    """For a structure that keeps only some of the values that pass counted(). `measure` returns its present size."""
+
+    def __init__(self, purpose: str, measure: Callable[[], int]) -> None: ...
+
+def batched(items: Iterable[_T], most_rows: int, most_bytes: int = ...) -> Iterator[list[_T]]:
+    """Like itertools.batched(), but the item with which a batch reaches `most_bytes`, by default 4 MiB, is its last."""
 
 @final
 class SpillFile:

@@ -5,6 +5,7 @@ The first megabyte of each collection is free, so a small statement only adds up
 cimport cython
 from cpython.bytearray cimport PyByteArray_AS_STRING
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from cpython.dict cimport PyDict_Next
 from cpython.object cimport PyObject
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE
 from libc.errno cimport EINTR, EIO, errno
@@ -50,6 +51,8 @@ cdef inline Py_ssize_t measured(PyObject *value, int depth) except -1:
         return 64 + PyUnicode_GET_LENGTH(<object> value) * PyUnicode_KIND(<object> value)
     if value == <PyObject *> None or kind == <void *> bool:
         return 0
+    if kind == <void *> dict and depth <= MEASURED_DEPTH:
+        return measured_members(value, depth)
     if kind == <void *> _Decimal:
         return 112
     if kind == <void *> _Numeric:
@@ -68,6 +71,15 @@ cdef Py_ssize_t measured_row(PyObject *row, int depth) except -1:
     return size
 
 
+cdef Py_ssize_t measured_members(PyObject *members, int depth) except -1:
+    cdef Py_ssize_t size = 128, position = 0
+    cdef PyObject *name
+    cdef PyObject *item
+    while PyDict_Next(<object> members, &position, &name, &item):
+        size += 32 + measured(name, depth + 1) + measured(item, depth + 1)
+    return size
+
+
 cdef Py_ssize_t measured_parts(object value, int depth) except -1:
     cdef Py_ssize_t size = 0, count, step, i
     kind = type(value)
@@ -78,10 +90,6 @@ cdef Py_ssize_t measured_parts(object value, int depth) except -1:
             item = (<list> value)[i * step]
             size += measured(<PyObject *> item, depth + 1)
         return 64 + 8 * count + size * step
-    if kind is dict:
-        for name, item in (<dict> value).items():
-            size += 32 + measured(<PyObject *> name, depth + 1) + measured(<PyObject *> item, depth + 1)
-        return 128 + size
     return 32 + value.__sizeof__()
 
 
@@ -117,6 +125,43 @@ cdef class Holding:
         if self.claim is None:
             self.claim = import_module("phantomdb.query.memory_account").claim_for(self.purpose)
         return self.claim
+
+
+@cython.final
+cdef class Tally(Holding):
+    """Amortized accounting for a structure that keeps only some of its input, such as the state of an accumulator.
+
+    The input is an upper bound of the growth, so the structure is measured only when it may have grown by a quarter."""
+
+    cdef object measure
+    cdef Py_ssize_t added
+
+    def __init__(self, str purpose not None, measure):
+        self.purpose, self.measure = purpose, measure
+
+    def counted(self, value):
+        cdef Py_ssize_t size = 8 + size_of(value)
+        self.added += size
+        if self.added > max(free_bytes, self.used // 4):
+            size += self.measure()
+            if size < self.used:
+                self.release()
+            self.added = self.used = 0
+            self.require(size)
+        return value
+
+
+def batched(items, Py_ssize_t most_rows, Py_ssize_t most_bytes=4 << 20):
+    cdef list batch = []
+    cdef Py_ssize_t size = 0
+    for item in items:
+        batch.append(item)
+        size += size_of(item)
+        if len(batch) >= most_rows or size >= most_bytes:
+            yield batch
+            batch, size = [], 0
+    if batch:
+        yield batch
 
 
 @cython.final

@@ -1,7 +1,7 @@
 """A stable sort of any number of rows: an external merge sort."""
 
-from collections.abc import Iterator
-from typing import Generic, TypeVar, final
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any, Generic, TypeVar, final
 
 from phantomdb.query.memory_account import Claim
 
@@ -17,6 +17,17 @@ class Sorter(Holding, Generic[_T]):
     def __init__(self, directions: list[tuple[bool, bool]], purpose: str, claim: Claim | None = None) -> None: ...
     def add(self, keys: list[object], row: _T) -> int:
         """Raises OutOfQueryMemory if the temporary files have no room."""
+
+    def add_first(
+        self,
+        items: Iterable[Any],
+        key: Callable[[Any], object],
+        pack: Callable[[Any], _T],
+        count: int,
+        open_claim: Callable[[], Claim],
+    ) -> None:
+        """Adds pack(item) under the one ascending key(item), at least for the first `count` items in that order.
+        The sorter must be empty. It calls `open_claim` only if the items outgrow its free bytes."""
 
     def __iter__(self) -> Iterator[_T]:
         """The rows in order, once."""

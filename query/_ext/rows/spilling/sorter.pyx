@@ -10,10 +10,19 @@ from heapq import heapify, heappop, heapreplace
 cdef enum:
     MERGED_RUNS = 64                 # at a time
     ROW_BYTES = 64                   # in the lists of the sort
+    SPARE_ITEMS = 16                 # that a top-k selection collects beyond twice as many
 
 
 cdef list items_at(list items, list positions):
     return [items[<Py_ssize_t> position] for position in positions]
+
+
+cdef int pack_all(list items, pack) except -1:
+    """In place, so that only one item is in memory twice."""
+    cdef Py_ssize_t i
+    for i in range(len(items)):
+        items[i] = pack(items[i])
+    return 0
 
 
 cdef bint precedes(list one, list other, list directions) except -1:
@@ -49,10 +58,35 @@ cdef class Sorter(Holding):
             self.write_run()
         return 0
 
+    def add_first(self, items, key, pack, Py_ssize_t count, open_claim):
+        """Top-k selection: from time to time it drops all but the first items, whose last key then rejects most others.
+        It does so more often once they draw on the budget, so that it spills only if the first ones do not fit."""
+        cdef Py_ssize_t size
+        last = None
+        for item in items:
+            value = key(item)
+            if last is not None and not value < last:
+                continue
+            (<list> self.columns[0]).append(value)
+            self.rows.append(item)
+            size = ROW_BYTES + size_of(item)
+            if self.claim is None and self.used + size > free_bytes:
+                self.claim = open_claim()
+            if not self.take(size):
+                pack_all(self.rows, pack)
+                self.write_run()
+            elif len(self.rows) - count > (count + SPARE_ITEMS if self.claim is None else count // 4):
+                last = self.keep_first(count)
+        if len(self.rows) > count:
+            self.keep_first(count)
+        pack_all(self.rows, pack)
+
     cdef object keep_first(self, Py_ssize_t count):
         cdef list order = self.order()[:count]
         self.used = self.used // len(self.rows) * count
         self.rows, self.columns = items_at(self.rows, order), [items_at(values, order) for values in self.columns]
+        if self.granted:             # those that stay may be the wide ones
+            self.used = max(self.used, sum(map(size_of, self.rows)))
         return self.columns[0][count - 1]
 
     cdef list order(self):

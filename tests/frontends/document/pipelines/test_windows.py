@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 import math
+from contextlib import nullcontext
 from typing import Any
 
 import pytest
@@ -12,6 +13,7 @@ from phantomdb.frontends.document.errors import DocumentError
 from phantomdb.frontends.document.stages.accumulators import ACCUMULATORS
 from phantomdb.frontends.document.stages.compiler import Context, compile_pipeline
 from phantomdb.frontends.document.stages.windows import UNSUPPORTED_WINDOW_FUNCTIONS, WINDOW_FUNCTIONS
+from tests.support.query.memory import little_memory
 
 
 def run(pipeline: list[dict[str, Any]], source: list[dict[str, Any]]) -> list[dict[str, Any]]:
@@ -25,6 +27,7 @@ ROWS = [
 WINDOWS: list[tuple[dict[str, Any], list[Any]]] = [  # of the field, sorted by x in one partition
     ({"$sum": "$v", "window": {"documents": ["unbounded", "current"]}}, [10, 30, 60, 60, 110, 170]),
     ({"$sum": "$v", "window": {"documents": [-1, 1]}}, [30, 60, 50, 80, 110, 110]),
+    ({"$sum": "$v", "window": {"documents": [-3, -2]}}, [0, 0, 10, 30, 50, 30]),
     ({"$sum": "$v"}, [170] * 6),
     ({"$sum": "$v", "window": {"documents": ["current", "unbounded"]}}, [170, 160, 140, 110, 110, 60]),
     ({"$avg": "$v", "window": {"documents": [-1, 0]}}, [10.0, 15.0, 25.0, 30.0, 50.0, 55.0]),
@@ -56,9 +59,11 @@ WINDOWS: list[tuple[dict[str, Any], list[Any]]] = [  # of the field, sorted by x
 ]
 
 
+@pytest.mark.parametrize("spills", [False, True])
 @pytest.mark.parametrize(("output", "expected"), WINDOWS, ids=str)
-def test_window_functions_give_the_documented_values(output: dict[str, Any], expected: list[Any]) -> None:
-    found = run([{"$setWindowFields": {"sortBy": {"x": 1}, "output": {"r.s": output}}}], ROWS)
+def test_window_functions_give_the_documented_values(output: dict[str, Any], expected: list[Any], spills: bool) -> None:
+    with little_memory(0) if spills else nullcontext():
+        found = run([{"$setWindowFields": {"sortBy": {"x": 1}, "output": {"r.s": output}}}], ROWS)
     results = [document["r"]["s"] for document in found]
     assert [document["_id"] for document in found] == [0, 1, 2, 3, 4, 5]
     assert all(
