@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.query._ext.rows.spilling import KeyCounts
+from phantomdb.query._ext.rows.spilling import KeyCounts, batched
 from phantomdb.query._ext.rows.writing import (
     BATCH_ROWS,
     RowWriter,
@@ -91,7 +90,7 @@ class RowMerge:
 
     def _with_keys_ahead(self, writer: RowWriter, source: Iterator[Row], tail: Row) -> Iterator[Row]:
         """Yields the rows. What their clauses will ask of other nodes is fetched for a batch at a time."""
-        while batch := list(islice(source, BATCH_ROWS)):
+        for batch in batched(source, BATCH_ROWS):
             changes: defaultdict[Operation, list[Row]] = defaultdict(list)
             for row in batch:
                 if (clause := self._clause_for(whole := (*row, *tail))) and clause.operation is not None:

@@ -5,10 +5,11 @@ from __future__ import annotations
 import datetime
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from decimal import Decimal
-from itertools import islice
+from itertools import chain, islice
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
+from phantomdb.query._ext.rows.spilling import batched
 from phantomdb.query.loading.exact_casts import decimal128
 from phantomdb.query.loading.values import Batch, values_of
 from phantomdb.query.plugins.services import service
@@ -42,9 +43,10 @@ def import_documents(
     try:
         if replaces:
             collection.delete_many({})
-        while batch := list(islice(documents, batch_rows or BATCH_ROWS)):
-            collection.insert_many(batch)
-            count += len(batch)
+        for first in documents:
+            for batch in batched(islice(chain([first], documents), batch_rows), BATCH_ROWS):
+                collection.insert_many(batch)
+                count += len(batch)
             if is_own and batch_rows is not None:
                 session.commit()
                 report(count)

@@ -66,7 +66,7 @@ if TYPE_CHECKING:
 FEW_ROWS = 20_000  # up to this many, a transaction is the better way
 FEW_BYTES = 16 << 20  # of rows that are read ahead to find that out
 SORT_BYTES = 128 << 20  # of rows and index entries in memory, all together
-BATCH_ROWS = 65_536
+BATCH_ROWS, BATCH_BYTES = 65_536, 16 << 20
 CACHED_PARENTS = 1_000_000  # parent keys cached for each foreign key
 
 
@@ -132,8 +132,9 @@ def _arrow_batches(reader: pa.RecordBatchReader, fields: Sequence[str], names: S
     positions = [position for position, name in enumerate(reader.schema.names) if name in fields]
     all_gaps = [(reader.schema.field(position).metadata or {}).get(GAPS, b"") for position in positions]
     for whole in reader:
-        for start in range(0, whole.num_rows, BATCH_ROWS):
-            batch = whole.slice(start, BATCH_ROWS)
+        step = min(BATCH_ROWS, 1 + whole.num_rows * BATCH_BYTES // (1 + whole.nbytes))
+        for start in range(0, whole.num_rows, step):
+            batch = whole.slice(start, step)
             columns = [batch.column(position) for position in positions]
             gaps = [marks[done : done + batch.num_rows] for marks in all_gaps]
             yield Batch(names, columns, batch.num_rows, partial(_locate, done + 1), gaps=gaps)

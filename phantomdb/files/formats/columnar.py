@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     Read = Callable[[Sequence[str]], Iterator[pa.RecordBatch]]
 
 COLUMN_BUFFER_BYTES = 64 << 10  # of Parquet; by default Arrow reads the whole file into memory first
+BATCH_BYTES = 16 << 20  # of Parquet's pages without compression, in the row group that has the widest rows
 
 
 def batches(
@@ -103,7 +104,10 @@ def _opened(file: IO[bytes], kind: str) -> tuple[pa.Schema, Read]:
     try:
         if kind == "parquet":
             source = parquet.ParquetFile(file, pre_buffer=False, buffer_size=COLUMN_BUFFER_BYTES)
-            return _with_range(source.schema_arrow, lambda names: source.iter_batches(BATCH_ROWS, columns=list(names)))
+            groups = map(source.metadata.row_group, range(source.num_row_groups))
+            row_bytes = max([1, *(group.total_byte_size // group.num_rows for group in groups if group.num_rows)])
+            count = min(BATCH_ROWS, 1 + BATCH_BYTES // row_bytes)
+            return _with_range(source.schema_arrow, lambda names: source.iter_batches(count, columns=list(names)))
         if file.read(6) == b"ARROW1":  # with an index at its end
             whole = pa.ipc.open_file(file)
             return whole.schema, lambda _names: map(whole.get_batch, range(whole.num_record_batches))

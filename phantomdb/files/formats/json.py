@@ -16,6 +16,7 @@ from typing import IO, TYPE_CHECKING, Any, NamedTuple, cast
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.files.files import Report, opened
 from phantomdb.files.formats import json_spellings
+from phantomdb.query._ext.rows.spilling import size_of
 from phantomdb.query.errors import BadFileFormat, CharacterNotInRepertoire, UndefinedColumn
 from phantomdb.query.loading.exact_casts import decimal128
 from phantomdb.query.loading.values import Batch
@@ -23,7 +24,7 @@ from phantomdb.query.loading.values import Batch
 if TYPE_CHECKING:
     import msgspec
 
-BATCH_ROWS = 8_192
+BATCH_ROWS, BATCH_BYTES = 8_192, 8 << 20
 DOUBLE_DIGITS = 15  # that a double always keeps
 _EXTENDED = re.compile(
     rb'\{\s*"\$(oid|date|numberLong|numberInt|numberDouble|numberDecimal|binary|uuid|timestamp|regex'
@@ -166,7 +167,7 @@ def batches(path: str, names: Sequence[str], report: Report | None = None, arran
     decoder = msgspec.json.Decoder(dict[str, Any], float_hook=Decimal)
     expected = set(names)
     rows: list[dict[str, object]] = []
-    locations: list[str] = []
+    locations, size = list[str](), 0
     for item in arrange(items(path, report)):
         row = _decoded(decoder, item)
         if not row.keys() <= expected:
@@ -176,9 +177,10 @@ def batches(path: str, names: Sequence[str], report: Report | None = None, arran
                 raise UndefinedColumn(f'{item.location}: column "{name}" does not exist', column=name)
         rows.append(row)
         locations.append(item.location)
-        if len(rows) == BATCH_ROWS:
+        size += size_of(row)
+        if len(rows) == BATCH_ROWS or size >= BATCH_BYTES:
             yield _batch(names, rows, locations)
-            rows, locations = [], []
+            rows, locations, size = [], [], 0
     if rows:
         yield _batch(names, rows, locations)
 

@@ -15,6 +15,7 @@ from urllib.parse import quote
 
 from phantomdb.core.support.system import is_temporary
 from phantomdb.files.files import location_of
+from phantomdb.query._ext.rows.spilling import batched
 from phantomdb.query.errors import BadFileFormat
 from phantomdb.query.loading.values import Batch
 from phantomdb.query.values import (
@@ -154,7 +155,7 @@ def columns_of(path: str, table: str) -> list[Column]:
 def batches(path: str, table: str, names: Sequence[str], types: Sequence[Type | None] = ()) -> Iterator[Batch]:
     """Reads columns of a SQLite table in batches. `types`: those that the values are meant for, once they are known."""
     rows, first = rows_of(path, f"SELECT {', '.join(map(quoted, names))} FROM {quoted(table)}"), 1
-    while part := [row for _, row in zip(range(BATCH_ROWS), rows, strict=False)]:
+    for part in batched(rows, BATCH_ROWS):
         columns = [
             _values(column, type_)
             for column, type_ in zip(zip(*part, strict=True), types or [None] * len(names), strict=True)

@@ -23,6 +23,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from phantomdb.core.errors import LimitExceeded
+from phantomdb.query.memory.portions import STEP_ROWS, portion
 from phantomdb.query.memory_account import Room
 from phantomdb.server.admission.quotas import readers_part
 from phantomdb.server.failures import NotFound
@@ -170,7 +171,8 @@ class Pages:
         texts, count, size, batch = [], 0, 0, FIRST_BATCH
         self._room = Room("result", self._bytes_max - 1)  # it lasts as long as the page
         while ahead and count < self._limit and self._room.takes(size):
-            items = ahead + fetch(min(batch, self._limit - count) - 1)
+            wanted = min(batch, self._limit - count) - 1
+            items = ahead + (fetch(wanted) if wanted <= STEP_ROWS else portion(fetch, wanted)[0])
             texts.append(encode(items)[1:-1])
             count += len(items)
             size += len(texts[-1])

@@ -39,6 +39,7 @@ SCAN_BYTES = 4 << 20  # of a batch of a stream, if there is room. The next two s
 BATCH_BYTES = 2 << 20  # of a result, by an estimate
 BUFFER_BYTES = 10 << 20  # that DuckDB computes of a result before it is read; its default
 BATCH_ROWS = 122_880  # at most; DuckDB's own row group
+VECTOR_ROWS = 2048  # that DuckDB computes at a time
 VALUE_BYTES = 16  # at most, of a value that has no length
 KEPT_RELATIONS = 100  # for each connection
 FEW_ROWS = 64  # DuckDB may take a smaller table for one of a single row: any order of joins will do
@@ -198,6 +199,7 @@ class DuckConnection:
         self._most_slots = 0
         self._room: Room | None = None  # of the statement's batches
         self._divisor = 1  # of the sizes of batches and buffer
+        self._batch_rows = BATCH_ROWS  # of the statement's result
         self.row_bytes = 0.0  # of a row of each table together
 
     def bind(
@@ -289,12 +291,26 @@ class DuckConnection:
         return int(self.execute(sql, parameters)[0][0])
 
     def run(self, sql: str, parameters: Sequence[object], types: Sequence[Type]) -> pa.RecordBatchReader:
-        """Runs a text over the slots, giving Arrow batches as they are computed. `types`: of the result. Its texts and
-        documents are taken to be as long as the rows that they come from."""
+        """Runs a text over the slots, for next_batch(). `types`: of the result. Its texts and documents are taken to be
+        as long as the rows that they come from. They may be far longer, so such a result comes a vector at a time."""
         sql = self.whole_text(sql)
         relation = self.cursor.sql(sql, params=list(parameters)) if parameters else self._relation(sql)
-        row_bytes = VALUE_BYTES * (len(types) + 1) + self.row_bytes * any(map(has_any_length, types))
-        return relation.to_arrow_reader(min(int(BATCH_BYTES / self._divisor / row_bytes) + 1, BATCH_ROWS))
+        may_widen = any(map(has_any_length, types))
+        row_bytes = VALUE_BYTES * (len(types) + 1) + self.row_bytes * may_widen
+        self._batch_rows = min(int(BATCH_BYTES / self._divisor / row_bytes) + 1, BATCH_ROWS)
+        return relation.to_arrow_reader(min(self._batch_rows, VECTOR_ROWS if may_widen else BATCH_ROWS))
+
+    def next_batch(self, reader: pa.RecordBatchReader) -> pa.RecordBatch | None:
+        """Joins what the reader of run() gives until a batch has its rows or its bytes. None at the end."""
+        import pyarrow as pa
+
+        pieces, row_count, size = [], 0, 0
+        for piece in reader:
+            pieces.append(piece)
+            row_count += piece.num_rows
+            if row_count >= self._batch_rows or (size := size + piece.get_total_buffer_size()) >= BATCH_BYTES:
+                break
+        return pa.concat_batches(pieces) if len(pieces) > 1 else pieces[0] if pieces else None
 
     def _relation(self, sql: str) -> duckdb.DuckDBPyRelation:
         """The relation of a text over the present columns of the slots; the most recently used ones are kept."""

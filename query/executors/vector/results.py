@@ -186,10 +186,8 @@ class VectorResult(ArrowRows):
             if self.watch.has_outgrown:
                 raise Outgrown(self.watch.grown_bytes)
             self.watch.cancellation.check()  # the watchdog may be later than this reader
-            try:
-                return self._converted(reader.read_next_batch())
-            except StopIteration:
-                return None
+            batch = self._connection.next_batch(reader)
+            return None if batch is None else self._converted(batch)
 
         return self._call(read)
 

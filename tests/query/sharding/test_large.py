@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+import tracemalloc
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 
@@ -16,10 +17,12 @@ from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import ROOT, WouldBlock
 from phantomdb.core.storage.sharding.rules import Rules
 from phantomdb.core.support import stopping
+from phantomdb.errors import IntegrityViolation
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.planning.foreign_changes import ForeignChanges
 from tests.simulator.local_groups import LocalGroups
 from tests.support.blocks import outside
+from tests.support.query.memory import little_memory
 
 ROWS = 3000  # 3 MB, and a transaction keeps 2.5 MB in memory
 SUM = "SELECT count(*), sum(n), sum(length(note)) FROM t"
@@ -141,3 +144,23 @@ def test_a_thread_that_serves_many_clients_does_not_wait_at_a_gate(
     monkeypatch.setattr(stopping.thread, "may_wait", False)
     with pytest.raises(WouldBlock):
         groups.routing.rules.of(number, db.store.now())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "change",
+    [
+        "INSERT INTO t {} ON CONFLICT DO NOTHING",
+        "MERGE INTO t USING ({}) s ON s.id = t.id WHEN NOT MATCHED THEN INSERT VALUES (s.id, s.note)",
+    ],
+)
+def test_keys_are_fetched_ahead_for_few_wide_rows(db: phantomdb.Database, change: str) -> None:
+    db.sql("CREATE TABLE t (id int PRIMARY KEY, note text CHECK (note = '')) PARTITION BY HASH (id)")
+    db.sql("SET phantomdb.executor = 'row'")
+    tracemalloc.start()
+    try:
+        with little_memory(1 << 20), pytest.raises(IntegrityViolation):
+            db.sql(change.format("SELECT id, lpad(id::text, 100000) note FROM generate_series(1, 300) id"))
+        assert tracemalloc.get_traced_memory()[1] < 20 << 20
+    finally:
+        tracemalloc.stop()

@@ -4,8 +4,6 @@ They are guessed from the given values and those of sequences, which are taken a
 without triggers and volatile defaults, which must run once only. A wrong guess costs a trip later; the writer checks
 each row as ever.
 """
-from itertools import islice
-
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
@@ -14,6 +12,7 @@ from phantomdb.core._ext.storage.engine cimport routes_key, routing_of
 from phantomdb.core._ext.codec cimport ValueBytes
 from phantomdb.query._ext.rows.documents cimport entries_count, entry_at
 from phantomdb.query._ext.rows cimport differ
+from phantomdb.query._ext.rows.spilling import batched
 
 BATCH_ROWS = 2048
 
@@ -158,7 +157,7 @@ cdef bint needs_keys(Operation operation) except -1:
 
 
 def _batch_by_batch(RowWriter writer, Operation operation, source, bint upserts):
-    while rows := list(islice(source, BATCH_ROWS)):
+    for rows in batched(source, BATCH_ROWS):
         is_worth_it = prepare_for(writer, operation, rows, upserts)
         yield from rows
         if not is_worth_it:
