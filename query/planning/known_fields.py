@@ -30,6 +30,7 @@ from phantomdb.query import context
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.query.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Table
+from phantomdb.query.memory_account import claim_for
 from phantomdb.query.roles import Role
 from phantomdb.query.support.structs import IgnoresLastField
 from phantomdb.query.tables.reader import StoredRows
@@ -400,7 +401,8 @@ class FieldsCache:
             from phantomdb.query.planning.statistics import CHANGED_FRACTION, sample_of
 
             as_of, changed = self._tables.store.now(), self._statistics().changed[table.id]
-            count, sample = sample_of(self._tables, table, [column.id for column in table.columns], None, SAMPLE_BYTES)
+            numbers, claim = [column.id for column in table.columns], claim_for("sample")
+            count, sample = sample_of(self._tables, table, numbers, None, SAMPLE_BYTES, claim)
             inferred = known_fields(fields_of_collection(table.enforced_validator, sample))
             limit = changed + count * CHANGED_FRACTION if count > SMALL_ROWS else None
             self._entries[table.id] = _Entry(table, inferred, as_of, limit)

@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
+from functools import partial
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
 from phantomdb.query._ext.rows import sample_rows
+from phantomdb.query._ext.rows.spilling import batched
 from phantomdb.query.catalog.keys import ROWS_PREFIX
+from phantomdb.query.errors import OutOfQueryMemory
 from phantomdb.query.plans.plan import ROW_KEY
 from phantomdb.query.tables.layout import TableLayout
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.engine import Engine
+    from phantomdb.query.memory_account import Claim
 
 T = TypeVar("T")
 COUNTED_ROWS = 20_000  # counted one by one, in some milliseconds; the rest is estimated
@@ -33,12 +38,20 @@ def sample_by_reading(
     counted_rows: int,
     kept_rows: int = SAMPLED_ROWS,
     most_bytes: int = SAMPLED_BYTES,
+    claim: Claim | None = None,
 ) -> tuple[float, list[tuple[Any, ...]]]:
     """Returns what statistics.sample_of() does, from the rows that this engine reads, counting up to `counted_rows`.
-    The sample has about `kept_rows` rows, or as many as take about `most_bytes`."""
+    The sample has about `kept_rows` rows, or as many as take about `most_bytes`. Before it takes more than
+    SAMPLED_BYTES, it waits until `claim` gets that room."""
     start, stop = layout.range()
     reader = layout.reader(engine, numbers)
-    count, total_bytes, reached, sample = sample_rows(reader, core, start, stop, counted_rows, kept_rows, most_bytes)
+    take = partial(sample_rows, reader, core, start, stop, counted_rows, kept_rows)
+    count, total_bytes, reached, sample = take(most_bytes if claim is None else SAMPLED_BYTES)
+    if claim is not None and len(sample) < min(count, kept_rows):
+        del sample
+        with suppress(OutOfQueryMemory):  # no statement on the table could run without its sample
+            claim.require(most_bytes)
+        count, total_bytes, reached, sample = take(most_bytes)
     if count < counted_rows:
         return float(count), sample
     between = _Interpolation(
@@ -60,7 +73,8 @@ def sample_by_reading(
         routing.prefetch((), snapshot, [(space + low, space + high, False) for low, high in pieces])
     for (low, high), end in zip(pieces, ends[1:], strict=True):
         chunk = reader.range(core, low, high, size)
-        more += [row[:-1] for row in chunk]
+        # these rows may be much wider than the counted ones
+        more += next(batched([row[:-1] for row in chunk], size, 2 * most_bytes // SAMPLED_PIECES), [])
         # the rest of the piece is assumed to be as dense as its beginning
         rows += len(chunk) if len(chunk) < size else between.rows(size, chunk[0][-1], chunk[-1][-1], end)
     if not between.is_number:  # the bytes of near keys do not tell the density elsewhere

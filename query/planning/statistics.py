@@ -28,6 +28,7 @@ from phantomdb.core.errors import CorruptionError, GroupUnavailable
 from phantomdb.query._ext.rows import ChangeCounts, stored_size
 from phantomdb.query._ext.rows.spilling import size_of
 from phantomdb.query.catalog.objects import ColumnStatistics, Table, TableStatistics
+from phantomdb.query.memory_account import Claim
 from phantomdb.query.planning.sampling import (
     COUNTED_ROWS,
     SAMPLED_BYTES,
@@ -421,15 +422,17 @@ def sample_of(
     numbers: Sequence[int],
     core: TransactionCore | None = None,
     most_bytes: int = SAMPLED_BYTES,
+    claim: Claim | None = None,
 ) -> CountedSample:
     """(approximate number of rows, a sample of them with the stored columns `numbers`), as of now or as `core` sees
     them, in some milliseconds. The same rows give the same sample. A table of up to SAMPLED_ROWS rows and
-    `most_bytes` is returned whole, in the order of its keys."""
+    `most_bytes` is returned whole, in the order of its keys. `claim`: see sample_by_reading()."""
     if (found := tables.sample_in_groups(table, numbers, core)) is not None:
         return found
     engine = tables.store.engine
     try:
-        return sample_by_reading(engine, tables.layouts.of(table), numbers, core, COUNTED_ROWS, most_bytes=most_bytes)
+        layout = tables.layouts.of(table)
+        return sample_by_reading(engine, layout, numbers, core, COUNTED_ROWS, most_bytes=most_bytes, claim=claim)
     except CorruptionError:
         if tables.catalogs.as_of(0).get(table.id) == table:
             raise

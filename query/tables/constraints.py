@@ -17,6 +17,7 @@ Methods that take `core` and `rows` need the latter only for tables whose rows e
 
 from __future__ import annotations
 
+import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import filterfalse, islice
 from operator import attrgetter
@@ -39,6 +40,7 @@ from phantomdb.query.errors import QueryError
 from phantomdb.query.indexes.keys import after, picker
 from phantomdb.query.indexes.layout import IndexLayout
 from phantomdb.query.indexes.terms import have_same_keys
+from phantomdb.query.memory_account import FREE_BYTES, claim_for
 from phantomdb.query.plans.evaluate import compile_expression
 from phantomdb.query.tables import violations
 from phantomdb.query.tables.reader import StoredRows
@@ -54,6 +56,7 @@ if TYPE_CHECKING:
 
 LOCKS_MAX = 50_000  # on departed parents, which stay in memory; more of them lock the table of children
 REQUESTED_LOCKS_MAX = 64  # the same, where each is a request
+LOCK_BYTES = 300  # of a lock, besides the two copies of its key
 _LINK = attrgetter("columns", "target", "target_columns", "partition")  # what a foreign key demands
 
 
@@ -267,8 +270,8 @@ class Reference(ReferenceRule):
         self, rows: RowTransaction, parents: KeyedSpool[bytes, Departure], found: Sequence[tuple[bytes, bytes]]
     ) -> bool:
         """Locks the departed parents, which stops their new children and no others. False: the whole table of children
-        must be locked instead, because the transaction is optimistic, the parents are too many, or a child has come
-        since its snapshot, which the statement's end then notices."""
+        must be locked instead, because the transaction is optimistic, the parents are too many or the budget has no
+        room for their locks, or a child has come since its snapshot, which the statement's end then notices."""
         transaction = rows.transaction
         holder, engine = transaction.holder, transaction.core.engine
         if not transaction.is_pessimistic or transaction.is_holding or self._has_intervals:
@@ -276,8 +279,13 @@ class Reference(ReferenceRule):
         if self.parent.table.shard_prefix is not None:  # a child may lock the parent's row, and not its entry
             return False
         most = REQUESTED_LOCKS_MAX if engine.has_rules or transaction.term.is_remote else LOCKS_MAX
-        if any(islice(parents.items(), most, None)):
+        sizes = [LOCK_BYTES + 2 * len(key) for key, _ in islice(parents.items(), most + 1)]
+        if len(sizes) > most:
             return False
+        if (size := sum(sizes)) > FREE_BYTES:
+            if not (claim := claim_for("locks")).has_room(size):
+                return False
+            weakref.finalize(rows.unguarded, claim.release)
         in_all_groups = rows.has_sharded_children(self.parent.table.id)
         keys = (bytes([ROWS_PREFIX]) + key for key, _ in parents.items())
         if not all(holder.lock_row(key, RowMode.UPDATE, 0.0, in_all_groups=in_all_groups) for key in keys):
