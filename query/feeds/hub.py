@@ -22,7 +22,7 @@ from collections.abc import Callable, Collection, Sequence
 from itertools import islice
 from typing import TYPE_CHECKING, Protocol
 
-from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
 from phantomdb.core.errors import DatabaseClosed, FeedLost, GroupUnavailable, PhantomError, SnapshotTooOld
 from phantomdb.core.storage.feed import WAIT_MS, Wanted, Writes
 from phantomdb.query._ext.values import EvaluationContext
@@ -45,6 +45,7 @@ from phantomdb.query.tables.subscription import Subscription
 from phantomdb.query.values.outputs import stored_rows
 
 if TYPE_CHECKING:
+    from phantomdb.core.storage.store import Store
     from phantomdb.query.planning.dependencies import Dependency
     from phantomdb.query.tables.rows import TableStore
 
@@ -457,6 +458,7 @@ class ChangeStream(Subscription[RowBatch]):
         self._read: deque[RowBatch] = deque()  # from the feed
         self._token = 0  # to resume from: the last batch taken, or the start
         self._portion_bytes: int | None = None  # of what is read from the feed at a time; None: QUEUED_CHANGES
+        self._kept: Snapshot | None = None  # keeps what it has missed, until it first reads
         self._begins = False
         self._has_transients = False  # whether it delivers each TransientChange
         queued_after_ts = hub.add_stream(self)
@@ -468,7 +470,7 @@ class ChangeStream(Subscription[RowBatch]):
             if self._token > newest_ts:  # from a commit lost in a crash, or from another database
                 raise FeedLost
             if self._token < self._queued_after_ts:
-                self._read_missed()  # so that FeedLost is raised now, not later
+                self._kept = _retained(hub.tables.store, self._token)
         except BaseException:
             self.close()
             raise
@@ -574,6 +576,7 @@ class ChangeStream(Subscription[RowBatch]):
         until_ts, count = self._queued_after_ts, 0
         bytes_max = self._portion_bytes
         feed = watch_rows(self._hub.tables, self._wanted, self._token, with_old=True, timeout_s=0, bytes_max=bytes_max)
+        self._kept = None  # which closes it
         try:
             for batch in feed:
                 self._read.append(batch)
@@ -592,3 +595,12 @@ class ChangeStream(Subscription[RowBatch]):
         if not self._hub.tables.store.engine.in_child:
             super().close()
             self._hub.remove_stream(self)
+            self._kept = None
+
+
+def _retained(store: Store, timestamp: int) -> Snapshot:
+    """Raises FeedLost if a stream cannot resume from there. It reads no commit, since a large one takes long."""
+    try:
+        return KeySpace(store.engine, ROWS_PREFIX).snapshot_at(timestamp)
+    except SnapshotTooOld:
+        raise FeedLost from None
