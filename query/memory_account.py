@@ -24,6 +24,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core._ext.support import require_thread
+from phantomdb.core.storage.options import Options
 from phantomdb.core.support import stopping
 from phantomdb.query import context
 from phantomdb.query.errors import OutOfQueryMemory
@@ -31,7 +32,7 @@ from phantomdb.query.errors import OutOfQueryMemory
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from phantomdb.core.storage.options import Options
+    from phantomdb.core.storage.store import Store
 
 FREE_BYTES = 1 << 20  # that a collection may hold in any case
 COPIES = 4  # of a piece, while it is encoded or decoded
@@ -40,7 +41,7 @@ WAIT_S = 10.0  # for holders that are idle or waiting, perhaps for a lock of thi
 LOOK_S = 0.02
 
 _claims: dict[int, weakref.ref[Claim]] = {}
-_latest: list[Limits] = []
+_stores: list[tuple[weakref.ref[Store], Limits]] = []  # of assume(), the latest first
 
 
 class Limits(NamedTuple):
@@ -56,9 +57,21 @@ class Limits(NamedTuple):
         return cls(options.row_bytes, options.unspilled_bytes, options.query_temporary_bytes, options.temporary_folder)
 
 
-def assume(limits: Limits) -> None:
-    """Sets the limits for work outside of a session's statement: those of the database that was opened last."""
-    _latest[:] = [limits]
+def assume(store: Store) -> Limits:
+    """Returns the limits of a store, and offers them to work outside of a session's statement."""
+    limits = Limits.of(store.options)
+    others = [entry for entry in _stores if (other := entry[0]()) and other is not store and not other.is_closed]
+    _stores[:] = [(weakref.ref(store), limits), *others]
+    return limits
+
+
+def _assumed() -> Limits:
+    """Those of the latest store that is open. One that is read-only, such as a backup under test, yields to others."""
+
+    def rank(entry: tuple[weakref.ref[Store], Limits]) -> int:
+        return 2 if (store := entry[0]()) is None or store.is_closed else store.options.read_only
+
+    return min(_stores, key=rank)[1] if _stores else Limits.of(Options())
 
 
 def claims() -> list[Claim]:
@@ -71,11 +84,7 @@ def claim_for(purpose: str) -> Claim:
     if statement is not None and statement.caller is not None:
         engine = statement.caller[0].engine
         return Claim(purpose, engine.limits, engine.shrink_caches)
-    if not _latest:
-        from phantomdb.core.storage.options import Options
-
-        assume(Limits.of(Options()))
-    return Claim(purpose, _latest[0])
+    return Claim(purpose, _assumed())
 
 
 def _work_of(running: context.StatementContext | None) -> Callable[[], bool]:

@@ -29,6 +29,10 @@ _AS_THE_ROOT = (
     "level0_slowdown_count",
     "level0_stop_count",
     "temporary_folder",
+    "memory_bytes",
+    "query_memory_bytes",
+    "query_temporary_bytes",
+    "column_cache_bytes",
     "compaction_bytes_per_second",
 )
 

@@ -113,8 +113,7 @@ class QueryEngine:
         self.tables = TableStore(store, upgraded)
         self.tables.sample_in_groups = lambda *asked: self.placement.sample(*asked)  # noqa: PLW0108 - it may change
         self._make_sharded = sharded
-        self.limits = account.Limits.of(store.options)
-        account.assume(self.limits)
+        self.limits = account.assume(store)
         self.plan_bytes = 0  # about what the plans in the shared caches take
         self.shrink_count = 0  # by which a session sees that its own plans must go, too
         self.parts_lock = threading.RLock()

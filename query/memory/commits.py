@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, overload
 from phantomdb.core.storage.feed import Batch, Change, NewBatch, batches_of, open_feed
 from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.query._ext.rows.spilling import Spool
-from phantomdb.query.memory_account import Limits, assume
+from phantomdb.query.memory_account import assume
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import Store
@@ -27,7 +27,7 @@ spilling_batch: Callable[[], Spool[object]] = partial(Spool, PURPOSE)
 
 def spilling_batches(store: Store) -> NewBatch:
     """spilling_batch() for a store that may have run no statement, so that the account does not know its budget yet."""
-    assume(Limits.of(store.options))
+    assume(store)
     return spilling_batch
 
 

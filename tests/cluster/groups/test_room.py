@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from phantomdb.query.memory_account import Limits
 from tests.support.cluster.servers import eventually, spread, status
 from tests.support.cluster.sharded_nodes import Cluster
 
@@ -54,3 +55,11 @@ def test_five_nodes_at_rest_hold_three_copies(tmp_path: Path, row_bytes: int, mo
         with eventually(lambda: cluster.connect(5)) as db:  # five nodes in one process may be slow to catch up
             found = eventually(lambda: db.sql("SELECT count(*), sum(length(body)) FROM file").fetchall())
             assert found == [(rows, DATA_BYTES)]
+
+
+@pytest.mark.slow
+def test_shards_have_the_limits_of_memory_of_their_node(tmp_path: Path) -> None:
+    with closing(Cluster(tmp_path, memory_bytes=512 << 20)) as cluster:
+        cluster.begin(3).sharded_accounts()
+        root = cluster.groups(1).node.log.store
+        assert {Limits.of(replica.store.options) for replica in cluster.replicas(0)} == {Limits.of(root.options)}

@@ -467,3 +467,16 @@ def test_the_batches_of_duckdb_shrink_when_others_hold_the_room(opened, monkeypa
     other = Claim("other", Limits.of(db.options))
     other.memory_bytes = db.options.row_bytes
     assert max(largest()) < 512 << 10
+
+
+def test_work_outside_of_statements_has_the_limits_of_the_database_that_is_served(tmp_path: Path) -> None:
+    phantomdb.open(tmp_path / "backup").close()
+    with phantomdb.open(tmp_path / "db", memory_bytes=512 << 20) as db:
+        db.sql("SELECT 1")
+        with phantomdb.open(tmp_path / "backup", read_only=True, temporary_folder=str(tmp_path)) as backup:
+            backup.sql("SELECT 1")
+            assert account.claim_for("commit").folder is None
+        with phantomdb.open(":memory:") as other:
+            other.sql("SELECT 1")
+            assert account._assumed() == other.queries.limits != db.queries.limits
+        assert account._assumed() == db.queries.limits

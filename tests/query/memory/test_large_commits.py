@@ -6,6 +6,7 @@ import copy
 import os
 from collections.abc import Iterator
 from contextlib import closing
+from functools import partial
 from itertools import islice
 from mmap import mmap
 from pathlib import Path
@@ -208,7 +209,7 @@ def test_a_client_that_takes_no_parts_gets_a_commit_within_the_budget_or_loses_n
     db.sql(SCHEMA)
     with closing(subscribed()) as stream, monkeypatch.context() as patch:
         db.sql("DELETE FROM part; INSERT INTO part (id) VALUES (0)")
-        patch.setattr(account, "_latest", [account._latest[0]._replace(most_bytes=100_000)])
+        patch.setattr(account, "_assumed", partial(account._assumed()._replace, most_bytes=100_000))
         with pytest.raises(errors.OutOfQueryMemory, match="upgrade the client"):
             stream.item(GUARD_S)
         assert stream.item(0).is_last
@@ -235,7 +236,7 @@ def test_graphql_gives_a_commit_in_parts_if_has_more_is_selected_and_else_whole_
     [whole], found = results(since, "", 1), results(since, "hasMore", 3)
     assert [part["hasMore"] for part in found] == [True, True, False] and found[-1]["token"] == whole["token"]
     assert [change for part in found for change in part["changes"]] == whole["changes"]
-    monkeypatch.setattr(account, "_latest", [account._latest[0]._replace(most_bytes=100_000)])
+    monkeypatch.setattr(account, "_assumed", partial(account._assumed()._replace, most_bytes=100_000))
     assert results(found[1]["token"], "hasMore", 3) == found  # a commit that was begun comes again
     [[error]] = results(since, "", 2)
     assert error["extensions"]["code"] == "out_of_query_memory" and "hasMore" in error["message"]
@@ -316,3 +317,15 @@ def test_a_backup_writes_checks_and_restores_a_commit_piece_by_piece(
         place.damages = True
         with pytest.raises(errors.StorageError, match="damaged"):
             writer.add_changes()
+
+
+def test_a_subscription_begins_before_it_reads_what_it_has_missed(opened: Any, spilled: list[str]) -> None:
+    """A server limits the time of the beginning, so a large commit would keep its subscribers out for good."""
+    db = opened(retention_s=3600)
+    db.sql(SCHEMA)
+    since = db.timestamp
+    db.sql("DELETE FROM part")
+    spilled.clear()
+    with db.changes(["part"], since=since) as feed:
+        assert not spilled
+        assert len(feed.next(GUARD_S).changes) == ROWS and "commit" in spilled

@@ -49,7 +49,7 @@ def filled(tmp_path_factory: pytest.TempPathFactory) -> Iterator[phantomdb.Datab
 
 @pytest.fixture
 def db(filled: phantomdb.Database) -> phantomdb.Database:
-    account.assume(filled.queries.limits)  # another test may have opened a database since
+    account.assume(filled.store)  # another test may have opened a database since
     return filled
 
 
