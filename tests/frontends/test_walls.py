@@ -18,7 +18,7 @@ from tests.support.paths import ROOT
 
 GRAPHQL = ROOT / "phantomdb/frontends/graphql"
 GRAPHQL_NAMES_MAX = 120  # `plan.Scan` counts as one
-DOCUMENT_NAMES_MAX = 153
+DOCUMENT_NAMES_MAX = 154
 IMPORT = re.compile(r"^\s*(?:from (phantomdb\S*) c?import (\([^)]*\)|.*)|c?import (phantomdb\S*))", re.MULTILINE)
 
 PROGRAM = """

@@ -122,8 +122,8 @@ MUTATIONS = {
     ),
     "a feed yields plain tuples": Mutation(
         "core/storage/feed.py",
-        "yield Batch(timestamp, tuple(starmap",
-        "yield (timestamp, tuple(starmap",
+        "yield Batch(timestamp, changes_of",
+        "yield (timestamp, changes_of",
         "tests/docs/test_docs.py::test_the_python_of_each_page_runs",
     ),
     "importing the package loads json": Mutation(
