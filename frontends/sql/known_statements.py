@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Sequence
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.frontends.sql._ext import KnownFields, KnownStatement, Shape, lift, lift_savepoint
 from phantomdb.query._ext.prepared import RunCounter
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 TEXTS_MAX, TEXT_CHARACTERS_MAX = 1000, 4096  # of a scope; longer statements contain their values, and are not repeated
 SCOPES_MAX = 16  # whose statements a session keeps
 _Run = Callable[["Session", Sequence[object]], Result | None]
+K = TypeVar("K")
 _Tables = tuple[bytes, dict[bytes, object], dict[str, KnownStatement], dict[Hashable, KnownStatement]]
 
 
@@ -190,6 +191,6 @@ class KnownStatements(KnownFields):
         return result is not None
 
 
-def _keep_controls(statements: dict[Any, KnownStatement]) -> None:
+def _keep_controls(statements: dict[K, KnownStatement]) -> None:
     for key in [key for key, known in statements.items() if not known.is_control]:
         del statements[key]

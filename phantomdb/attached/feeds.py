@@ -8,10 +8,10 @@ from __future__ import annotations
 import itertools
 import threading
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, cast
 from weakref import WeakValueDictionary
 
 from phantomdb.attached.messages import Handlers
@@ -86,9 +86,9 @@ class _Served:
             self._error, self._left = error, 0
         return batches, batches[-1][0], self._left
 
-    def _first_writes(self, writes: Any) -> list[Write]:
+    def _first_writes(self, writes: Sequence[Write] | Spool[Write]) -> list[Write]:
         """All writes of a small batch, or the first portion of a large one."""
-        writes = writes.contents() if type(writes) is Spool else writes
+        writes = writes.contents() if isinstance(writes, Spool) else writes
         if type(writes) is list and len(writes) <= CHANGES_MAX:
             return writes
         self._rest, self._left = iter(writes), len(writes)

@@ -12,7 +12,7 @@ from mmap import ACCESS_READ, mmap
 from os import SEEK_END
 from shutil import copyfileobj
 from tempfile import SpooledTemporaryFile
-from typing import IO, TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
+from typing import IO, TYPE_CHECKING, Final, NamedTuple, TypeVar, cast
 
 import lz4.frame
 import msgspec
@@ -236,11 +236,11 @@ def read(place: Place, file: File, kind: type[T]) -> tuple[Label | None, T]:
         raw = decode(content, type=_RawChanges)
     except msgspec.DecodeError:
         raise _damaged(place, file) from None
-    commits: Any = [
+    commits = [
         (timestamp, [(prefix, _writes_in(memoryview(writes), place, file)) for prefix, writes in keyspaces])
         for timestamp, keyspaces in raw.commits
     ]
-    return label, cast("T", Changes(raw.format, commits))
+    return label, cast("T", Changes(raw.format, cast("list[Commit]", commits)))
 
 
 def _writes_in(array: memoryview, place: Place, file: File) -> Iterator[Write]:

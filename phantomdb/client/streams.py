@@ -33,6 +33,7 @@ from phantomdb.query.values.outputs import python_rows_of_documents
 
 T = TypeVar("T")
 R = TypeVar("R")
+C = TypeVar("C")
 WAIT_S = 30.0  # the longest wait of one request, which is then repeated
 AWAIT_S = 1.0  # try_next() without max_await_time_ms
 
@@ -170,15 +171,17 @@ class GraphqlFeed(Feed[GraphqlResponse]):
         return response_of(item)
 
 
-class _Parts(Generic[T]):
+class _Parts(Generic[T, C]):
     """Joins the parts in which a large batch comes. `part_of` gives the timestamp of an item, its changes, and whether
     the batch has more. Each subscription needs a new one."""
 
     def __init__(
-        self, part_of: Callable[[Any], tuple[int, Iterable[Any], bool]], batch_of: Callable[[int, Any], T]
+        self,
+        part_of: Callable[[list[object]], tuple[int, Iterable[C], bool]],
+        batch_of: Callable[[int, Sequence[C]], T],
     ) -> None:
         self._part_of, self._batch_of = part_of, batch_of
-        self._changes: list[object] = []
+        self._changes: list[C] = []
 
     def add(self, item: list[object]) -> T | None:
         """Returns the batch once it is whole."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import islice
-from typing import Any, NamedTuple
+from typing import NamedTuple, Protocol, TypeVar
 
 from phantomdb.query._ext.rows.spilling import size_of
 from phantomdb.query.errors import OutOfQueryMemory
@@ -14,13 +14,24 @@ from phantomdb.query.memory_account import COPIES, Claim, claim_for
 from phantomdb.query.tables.subscription import Subscription
 
 PART_CHANGES = 10_000  # in one part, at most
+Changes = Sequence[tuple[object, ...]]
+
+
+class Batch(Protocol):
+    @property
+    def timestamp(self) -> int: ...
+    @property
+    def changes(self) -> Changes: ...
+
+
+B = TypeVar("B", bound=Batch)
 
 
 class BatchPart(NamedTuple):
     """Some or all changes of a commit, each as the tuple of its fields. `has_more`: the next part has more of them."""
 
     timestamp: int
-    changes: Sequence[Any]
+    changes: Changes
     has_more: bool
 
 
@@ -29,7 +40,7 @@ class BatchParts(Subscription[BatchPart]):
     whole, and a large one counts in the budget until it asks for the next. If that has no room, the stream ends with
     OutOfQueryMemory, whose message has the `remedy`."""
 
-    def __init__(self, batches: Subscription[Any], takes_parts: bool, remedy: str) -> None:
+    def __init__(self, batches: Subscription[B], takes_parts: bool, remedy: str) -> None:
         super().__init__(batches._catch_up)
         self._batches, self._takes_parts, self._remedy = batches, takes_parts, remedy
         self._rest: Iterator[BatchPart] | None = None  # of a large batch
@@ -51,7 +62,7 @@ class BatchParts(Subscription[BatchPart]):
         super().close()
         self._batches.close()
 
-    def _first_of(self, batch: Any) -> BatchPart | None:
+    def _first_of(self, batch: Batch | None) -> BatchPart | None:
         if batch is None:
             return None
         if type(batch.changes) is not SpooledChanges:
@@ -73,7 +84,7 @@ class BatchParts(Subscription[BatchPart]):
             self._wake()  # also after the last part, so that the batch is freed
         return part
 
-    def _whole(self, timestamp: int, changes: Sequence[Any]) -> Iterator[BatchPart]:
+    def _whole(self, timestamp: int, changes: Changes) -> Iterator[BatchPart]:
         claim = claim_for("result")
         try:
             yield BatchPart(timestamp, _counted(changes, claim), False)
@@ -86,14 +97,14 @@ class BatchParts(Subscription[BatchPart]):
             claim.release()
 
 
-def _in_parts(timestamp: int, changes: Sequence[Any]) -> Iterator[BatchPart]:
+def _in_parts(timestamp: int, changes: Changes) -> Iterator[BatchPart]:
     left, rest = len(changes), iter(changes)
     for part in portions(lambda count: [change[:] for change in islice(rest, count)], PART_CHANGES):
         left -= len(part)
         yield BatchPart(timestamp, part, left > 0)
 
 
-def _counted(changes: Sequence[Any], claim: Claim) -> list[object]:
+def _counted(changes: Changes, claim: Claim) -> Changes:
     """Claims room for the changes, and for the copies of their message, which is about as long as their repr()."""
     whole, size = [], 0
     for change in changes:

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import Store
 
 T = TypeVar("T")
+Item = TypeVar("Item")
 PURPOSE = "commit"  # its holder in pg_stat_memory
 # Makes a collection for the writes of a commit, which draws on the account of memory.
 spilling_batch: Callable[[], Spool[object]] = partial(Spool, PURPOSE)
@@ -35,7 +36,7 @@ class SpooledChanges(Sequence[T]):
     """The changes of a large commit, which may be in a temporary file. It can be read like their tuple, by any
     thread. `make` gives the change for an item of the spool."""
 
-    def __init__(self, spool: Sequence[Any], make: Callable[[Any], T]) -> None:
+    def __init__(self, spool: Sequence[Item], make: Callable[[Item], T]) -> None:
         self._spool, self._make = spool, make
 
     def __len__(self) -> int:

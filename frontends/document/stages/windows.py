@@ -11,7 +11,7 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby, pairwise, repeat
 from operator import itemgetter
-from typing import Any
+from typing import Any, TypeVar, cast
 
 from msgspec import Struct
 
@@ -31,6 +31,7 @@ from phantomdb.frontends.document.stages.base import Context, Stage, evaluated, 
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
 from phantomdb.plugin import Sorter, Tally, spooled
 
+T = TypeVar("T")
 UNBOUNDED, CURRENT = "unbounded", "current"
 _UNIT_MS = {
     "week": 604_800_000,
@@ -145,7 +146,7 @@ def _shifted(value: Any, bound: Any, unit: str | None) -> object:
 # -------------------------------------------------------------------- functions
 
 
-def _between(held: Sequence[Any], start: int, end: int) -> Iterable[Any]:
+def _between(held: Sequence[T], start: int, end: int) -> Iterable[T]:
     """A slice of a list or a spool."""
     return held[start:end] if type(held) is list else map(held.__getitem__, range(start, end))
 
@@ -168,7 +169,7 @@ def _accumulating(name: str, argument: object, window: Mapping[str, Any] | None,
                     state.add(counted(value) if accumulator.most_values else value)
                 done, last, result = end if start == 0 else done, (start, end), state.result()
                 if is_narrowed and values.is_long(result):
-                    result = int(result)
+                    result = int(cast("int", result))
             yield result
 
     return compute

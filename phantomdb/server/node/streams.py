@@ -14,7 +14,7 @@ from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.storage.feed import Batch, Change
 from phantomdb.protocol.answers import Item
 from phantomdb.protocol.types import type_to_wire
-from phantomdb.query.feeds.parts import BatchPart, BatchParts
+from phantomdb.query.feeds.parts import B, BatchPart, BatchParts
 from phantomdb.query.roles import Role
 from phantomdb.query.tables.changes import key_types
 from phantomdb.query.tables.rows import HIDDEN
@@ -73,7 +73,7 @@ class Stream:
 
 def _in_parts(
     database: Database,
-    batches: Subscription[Any],
+    batches: Subscription[B],
     takes_parts: bool,
     item_of: Callable[[int, Sequence[Any]], list[object]],
     position_at: Callable[[int], object] | None,

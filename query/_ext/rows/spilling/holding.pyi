@@ -26,6 +26,7 @@ class Tally(Holding):
     """For a structure that keeps only some of the values that pass counted(). `measure` returns its present size."""
 
     def __init__(self, purpose: str, measure: Callable[[], int]) -> None: ...
+    def counted(self, value: _T) -> _T: ...
 
 def batched(items: Iterable[_T], most_rows: int, most_bytes: int = ...) -> Iterator[list[_T]]:
     """Like itertools.batched(), but the item with which a batch reaches `most_bytes`, by default 4 MiB, is its last."""

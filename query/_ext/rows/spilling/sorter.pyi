@@ -1,13 +1,14 @@
 """A stable sort of any number of rows: an external merge sort."""
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, Generic, TypeVar, final
+from typing import Generic, TypeVar, final
 
 from phantomdb.query.memory_account import Claim
 
 from .holding import Holding
 
 _T = TypeVar("_T")
+_Item = TypeVar("_Item")
 
 @final
 class Sorter(Holding, Generic[_T]):
@@ -20,9 +21,9 @@ class Sorter(Holding, Generic[_T]):
 
     def add_first(
         self,
-        items: Iterable[Any],
-        key: Callable[[Any], object],
-        pack: Callable[[Any], _T],
+        items: Iterable[_Item],
+        key: Callable[[_Item], object],
+        pack: Callable[[_Item], _T],
         count: int,
         open_claim: Callable[[], Claim],
     ) -> None:
