@@ -207,6 +207,22 @@ def test_a_new_node_migrates_tables_whose_groups_old_nodes_lead(tmp_path: Path, 
         assert db.verify()["index_entries"] == 12_000
 
 
+def test_nodes_of_both_versions_read_a_large_commit_of_each_others_shards(tmp_path: Path, stack: ExitStack) -> None:
+    servers, url = three_nodes(built(NEWEST), tmp_path, stack)
+    spread(servers[1])
+    assert servers[3].stop() == 0
+    servers[3].start()
+    eventually(lambda: {group["leader"] for group in status(servers[3])["spread"]["groups"]} == {1, 2, 3}, 300)
+    with phantomdb.connect(url) as db:
+        db.sql("CREATE TABLE page (id int PRIMARY KEY, body text) PARTITION BY HASH (id)")
+        since = db.timestamp
+        db.sql("INSERT INTO page SELECT n, repeat('x', 4000) FROM generate_series(1, 4000) n")
+    for number in (1, 3):
+        let_lead(url, servers[number], number)
+        with phantomdb.connect(servers[number].url) as db, db.changes(["page"], since, timeout_s=120) as feed:
+            assert sorted(change.key[0] for change in next(feed).changes) == list(range(1, 4001))
+
+
 @pytest.mark.parametrize("commit", [BEFORE_GROUPS, WITH_TYPES])
 def test_a_rolling_upgrade_from_an_older_release_is_refused(commit: str, tmp_path: Path, stack: ExitStack) -> None:
     released = built(commit)
