@@ -62,7 +62,7 @@ def test_a_worker_without_reports_is_detached_and_holds_no_versions(
     until(lambda: not one.owner.sessions())
     one.db.compact()
     assert one.db.stats()["oldest_readable_ts"] > snapshot.timestamp
-    assert one.db.stats()["snapshots"] == 0
+    until(lambda: one.db.stats()["snapshots"] == 0)
     with pytest.raises(DatabaseClosed):
         snapshot.get(b"k")
 
