@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import os
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
 import time
 from pathlib import Path
 
+from phantomdb.server.listening import reserve
 from tests.postgresql.suites.link import HANG, LOST, USER, Answer, Link
 from tests.postgresql.suites.sources import PROGRAMS
 from tests.support.postgresql.server import PostgresServer
@@ -78,17 +78,19 @@ class Phantom(Server):
     def __init__(self, workers: int = 0) -> None:
         self._workers = workers
         self._folder = Path(tempfile.mkdtemp(prefix="phantomdb-suite-"))
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self.port = free.getsockname()[1]
+        self._reserved = reserve("127.0.0.1")  # also between two starts
+        self.port = self._reserved.getsockname()[1]
         try:
             self._start()
         except BaseException:
             self._process.kill()
+            self._reserved.close()
             shutil.rmtree(self._folder)
             raise
 
     def close(self) -> None:
         self._stop()
+        self._reserved.close()
         shutil.rmtree(self._folder, ignore_errors=True)
 
     def restart(self) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import pwd
 import shutil
-import socket
 import subprocess
 import tempfile
 from pathlib import Path
@@ -13,6 +12,7 @@ from typing import Any
 
 import psycopg
 
+from phantomdb.server.listening import reserve
 from tests.support.installing import from_conda_forge
 from tests.support.needs import missing, need
 
@@ -64,9 +64,9 @@ class PostgresServer:
     ) -> None:
         self.programs, self.port, self._superuser = programs, 5432, superuser
         chosen = _SETTINGS | (settings or {})
+        reserved = reserve("127.0.0.1")  # or another test may get the port while initdb runs
         if has_port:
-            with socket.create_server(("127.0.0.1", 0)) as free:
-                self.port = free.getsockname()[1]
+            self.port = reserved.getsockname()[1]
             chosen |= {"listen_addresses": "127.0.0.1", "port": str(self.port)}
         self.folder = tempfile.mkdtemp(prefix="judge-")  # short: a socket's path has 107 bytes
         # it refuses to run as root
@@ -89,6 +89,8 @@ class PostgresServer:
         except BaseException:
             shutil.rmtree(self.folder, ignore_errors=True)
             raise
+        finally:
+            reserved.close()
 
     def _run(self, program: str, *arguments: str) -> None:
         done = subprocess.run(
