@@ -114,7 +114,7 @@ def in_key_order(write: Write) -> tuple[bool, bytes, bytes | None]:
 
 
 def size_of(writes: Iterable[Write]) -> int:
-    return sum([WRITE_BYTES + len(key) + len(value or b"") for key, value, _ in writes])
+    return sum(WRITE_BYTES + len(key) + len(value or b"") for key, value, _ in writes)
 
 
 def too_large() -> FeedLost:

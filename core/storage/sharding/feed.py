@@ -223,9 +223,7 @@ class ShardedFeed:
     def _joined(self, timestamp: int, parts: dict[int, list[Write] | None]) -> list[Write]:
         """Returns the writes of one commit, from its parts by group. Raises FeedLost if they are too large."""
         if None not in parts.values():
-            if size_of(writes := _merged(cast("list[list[Write]]", list(parts.values())))) > self._batch_bytes_max:
-                raise too_large()
-            return writes
+            return _merged(cast("list[list[Write]]", list(parts.values())))
         ids = _UnmovedIds(self._prefixes)
         streams = [
             in_pieces(partial(self._piece, group, timestamp), *_EVERYTHING, ids)
@@ -269,6 +267,8 @@ class ShardedFeed:
         if is_of_copies(writes):
             return []
         if not moved_ids(writes):
+            if size_of(writes) > self._batch_bytes_max:
+                raise too_large()
             return writes
         try:
             return self._collected(real_changes(self._rows, timestamp, writes, self._wanted(self._until)))

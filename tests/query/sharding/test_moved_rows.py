@@ -82,12 +82,13 @@ def test_the_feed_is_that_of_a_database_without_groups(
     assert feed_of(db, HISTORIES[history], isolation, groups if way == "from versions" else None) == expected
 
 
+@pytest.mark.parametrize("page_bytes", [30_000, changes.PAGE_BYTES])
 @pytest.mark.parametrize("is_logged", [True, False])
 def test_a_table_over_the_limit_of_a_commit_moves_without_ending_the_feed(
-    db: phantomdb.Database, groups: LocalGroups, is_logged: bool, monkeypatch: pytest.MonkeyPatch
+    db: phantomdb.Database, is_logged: bool, page_bytes: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     db.sql(SETUP + "; UPDATE item SET note = repeat('x', 20000)")
-    monkeypatch.setattr(changes, "PAGE_BYTES", 30_000)
+    monkeypatch.setattr(changes, "PAGE_BYTES", page_bytes)
     if not is_logged:
         monkeypatch.setattr(changes.Changes, "_is_logged", lambda *_: False)
     with closing(open_feed(db.store, ROWS_PREFIX, None, 30_000)) as cursor:
