@@ -104,7 +104,8 @@ def test_files_that_disappear_lead_to_a_new_base(tmp_path: Path, lost: str, erro
         until(lambda: client.get("/backups").json()["bases"])
         moment = datetime.now(UTC)
         client.sql("INSERT INTO t VALUES (1)")
-        until(lambda: has(archive, moment))
+        # The server's word, not the folder's: a file that is lost before it was read back is only uploaded again.
+        until(lambda: datetime.fromisoformat(client.get("/backups").json()["spans"][-1]["last"]) > moment)
         before = {*archive.glob("*-base-*")}
         for file in [*archive.glob(lost)]:
             file.unlink(missing_ok=True)
