@@ -22,19 +22,23 @@ from phantomdb.cluster import frames, members
 from phantomdb.cluster.control import condition, membership
 from phantomdb.cluster.groups.map import GroupMap
 from phantomdb.cluster.transactions import draining
+from phantomdb.core._ext.storage.engine import WINDOW_BYTES
 from phantomdb.core.errors import SnapshotTooOld, WriteSetFull
+from phantomdb.core.storage import commits, reserve
 from phantomdb.core.storage import limits as storage_limits
-from phantomdb.core.storage import reserve
 from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.sharding import routing
 from phantomdb.frontends.document.wire import messages as mongodb
 from phantomdb.frontends.sql import routes
 from phantomdb.protocol import answers
+from phantomdb.query import memory_account
 from phantomdb.query.activity import history
+from phantomdb.query.executors.vector import bounds
+from phantomdb.query.memory import portions
 from phantomdb.query.planning import known_fields
 from phantomdb.query.sessions import runner
 from phantomdb.query.tables.sharding import shard_tables
-from phantomdb.server import connections, ending
+from phantomdb.server import connections, ending, interpreter
 from phantomdb.server.admission import client, limits
 from phantomdb.server.admission.quotas import readers_part
 from phantomdb.server.backups import schedule
@@ -47,11 +51,19 @@ from tests.simulator.local_groups import LocalGroups
 from tests.support.attached import owned
 from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.paths import ROOT
+from tests.support.tables.large_values import stored_values
 
 KIB, MIB, GIB = 1 << 10, 1 << 20, 1 << 30
 MINUTE, HOUR, DAY = 60, 3600, 86_400
 SERVER = ServerOptions()
 HTTP, OTHERS, _ = limits.limits_of(SERVER)
+SMALL, LARGE = Options(memory_bytes=512 * MIB).resolved({}, 0), Options().resolved({}, 64 * GIB)
+SHARDS_VALUE_FILE_BYTES = LARGE.value_file_bytes // frames.HASH_SLOT_COUNT
+
+
+def share_mib(name: str) -> tuple[int, int]:
+    return getattr(SMALL, name) // MIB, getattr(LARGE, name) // MIB
+
 
 # For each page: its words, what the code has, and what those words mean.
 STATED = {
@@ -89,12 +101,27 @@ STATED = {
         ("| a value | 1 GiB |", storage_limits.MAX_VALUE_BYTES, GIB),
         ("| `partitions` | 256,", storage_limits.MAX_PARTITIONS, 256),
     ],
+    "operations/memory.md": [
+        ("| memtables | 64 MiB | 64 MiB |", share_mib("memtable_bytes"), (64, 64)),
+        ("idle memtables | 27 MiB | 256 MiB |", share_mib("block_cache_bytes"), (27, 256)),
+        ("(DuckDB) | 109 MiB | 1 GiB |", share_mib("query_memory_bytes"), (109, 1024)),
+        ("statements hold | 54 MiB | 512 MiB |", share_mib("row_bytes"), (54, 512)),
+        ("| plans | 27 MiB | 256 MiB |", share_mib("plan_bytes"), (27, 256)),
+        ("samples | 6 MiB | 64 MiB |", share_mib("sample_bytes"), (6, 64)),
+        ("a quarter of the budget or `query_memory_bytes`", SMALL.unspilled_bytes, 128 * MIB),
+        ("the first megabyte of each sort or join", memory_account.FREE_BYTES, MIB),
+        ("64 MiB in which a feed", WINDOW_BYTES, 64 * MIB),
+        ("every ten seconds", interpreter.TRIM_S, 10),
+        ("Up to a budget of 1 GiB", interpreter.SMALL_BUDGET_BYTES, GIB),
+        ("64 rows of a result, 2,048 in the vector executor", (portions.STEP_ROWS, bounds.VECTOR_ROWS), (64, 2048)),
+    ],
     "operations/backups.md": [
         ("`--backup-every-s` | a day |", SERVER.backup_every_s, DAY),
         ("`--backup-changes-s` | 10 s |", SERVER.backup_changes_s, 10),
         ("`--backup-keep-s` | a week |", SERVER.backup_keep_s, 7 * DAY),
         ("after 30 failed intervals", schedule.CHECK_EVERY, 30),
         ("15 minutes of failed uploads", places.PATIENCE_S, 15 * MINUTE),
+        ("One commit exceeds 256 MiB", commits.BATCH_BYTES_MAX, 256 * MIB),
     ],
     "operations/cluster.md": [
         ("at most 64 nodes", members.MEMBERS_MAX, 64),
@@ -111,6 +138,8 @@ STATED = {
         ("up to 200 documents", known_fields.SMALL_ROWS, 200),
         ("more than 16,384 characters have no route", routes.TEXT_CHARACTERS_MAX, 16_384),
         ("a change of leader for 30 s", draining.PATIENCE_S, 30),
+        ("room for an eighth of them", storage_limits.COLLECTION_ROUNDS, 8),
+        ("at least 128 MiB", storage_limits.COLLECTED_FILES_MIN * SHARDS_VALUE_FILE_BYTES, 128 * MIB),
     ],
     "operations/monitoring.md": [
         ("the 5,000 rows with the most time", history.ENTRIES_MAX, 5000),
@@ -153,6 +182,13 @@ def test_a_page_has_the_numbers_of_the_code(page: str) -> None:
 def test_the_activity_shows_4096_characters_of_a_query() -> None:
     with phantomdb.open(":memory:") as db:
         assert db.sql(f"SELECT max(length(query)) FROM pg_stat_activity WHERE query <> '{'x' * 5000}'").scalar() == 4096
+
+
+def test_a_value_of_more_than_8_kib_is_stored_apart() -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE file (content bytea)")
+        db.sql("INSERT INTO file VALUES (?), (?)", [bytes(8 * KIB), bytes(8 * KIB + 1)])
+        assert stored_values(db).total() == 1
 
 
 def test_a_backup_is_not_encrypted(tmp_path: Path) -> None:
