@@ -7,7 +7,6 @@ import os
 import pty
 import re
 import select
-import socket
 import sqlite3
 import subprocess
 import termios
@@ -20,6 +19,7 @@ import httpx
 import psycopg
 import pytest
 
+from phantomdb.server.listening import reserve
 from tests.support.postgresql.server import PostgresServer, needed_programs
 from tests.support.waiting import PATIENCE_S, until
 
@@ -77,9 +77,8 @@ def test_postgres_exporter_scrapes_without_errors(target: str, tmp_path: Path) -
     with psycopg.connect(target, autocommit=True) as client:
         client.execute("CREATE TABLE item AS SELECT generate_series(1, 1000) AS id")
         database = f'datname="{client.info.dbname}"'
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = f"127.0.0.1:{free.getsockname()[1]}"
     with ExitStack() as stack:
+        address = f"127.0.0.1:{stack.enter_context(reserve('127.0.0.1')).getsockname()[1]}"
         exporter = subprocess.Popen(
             ["prometheus-postgres-exporter", f"--web.listen-address={address}"],
             env={**os.environ, "DATA_SOURCE_NAME": f"{target}?sslmode=disable"},

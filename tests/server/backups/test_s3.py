@@ -22,6 +22,7 @@ from phantomdb.backups.places import place_at
 from phantomdb.backups.restore import restore
 from phantomdb.backups.writer import Writer
 from phantomdb.core.errors import StorageError
+from phantomdb.server.listening import reserve
 from tests.support.installing import program
 from tests.support.server.served import serving
 from tests.support.waiting import until
@@ -31,7 +32,17 @@ KEY, SECRET = "backups", "only-for-this-test"
 
 
 @pytest.fixture(scope="module")
-def port(tmp_path_factory: pytest.TempPathFactory) -> Iterator[int]:
+def ports() -> Iterator[dict[str, int]]:
+    with ExitStack() as stack:
+        yield {
+            f"{part}.port{more}": stack.enter_context(reserve("127.0.0.1")).getsockname()[1]
+            for part in ("master", "volume", "filer", "s3")
+            for more in ("", ".grpc")
+        }
+
+
+@pytest.fixture(scope="module")
+def port(tmp_path_factory: pytest.TempPathFactory, ports: dict[str, int]) -> Iterator[int]:
     """Of a server with the bucket `backups`."""
     folder = tmp_path_factory.mktemp("weed")
     (folder / "s3.json").write_text(
@@ -43,12 +54,6 @@ def port(tmp_path_factory: pytest.TempPathFactory) -> Iterator[int]:
             }
         )
     )
-    with ExitStack() as stack:
-        ports = {
-            f"{part}.port{more}": stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
-            for part in ("master", "volume", "filer", "s3")
-            for more in ("", ".grpc")
-        }
     with (
         pytest.MonkeyPatch.context() as patch,
         (folder / "log").open("w") as log,
