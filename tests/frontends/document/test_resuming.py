@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 import phantomdb
 from phantomdb.frontends.document.watching import token_after
 
@@ -10,6 +12,7 @@ def ids(stream):
     return [event["documentKey"]["_id"] for event in iter(stream.try_next, None)]
 
 
+@pytest.mark.own_store("it hides the store's log")
 def test_a_token_holds_only_for_the_order_in_which_it_was_counted(db: phantomdb.Database, monkeypatch) -> None:
     notes = db.collection("note")
     notes.insert_one({"_id": 0})

@@ -277,6 +277,7 @@ def test_no_reader_moves_the_time_of_a_view(db: phantomdb.Database, bound: str) 
 
 
 @pytest.mark.slow
+@pytest.mark.own_store("it has groups")
 @pytest.mark.parametrize("key", ["_id", "k"])
 @pytest.mark.parametrize(
     ("usual", "stray", "asked"),
