@@ -18,7 +18,7 @@ ARGUMENTS = {  # by script
     "embedded.applications": "orders",
     "embedded.everyday": "--rows 100000",
     "analytics.tpch": "--scale 1",
-    "peers.documents": "--runs 1 --wait 2 --max-foreign inf",
+    "peers.documents": "--runs 5 --wait 2 --max-foreign inf",
     "graphql.backend": "--seconds 3",
     "graphql.over_http": "--seconds 2",
     "peers.search": "vectors --engines phantomdb --runs 1 --budget 1",
