@@ -11,20 +11,24 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from tests.support import exclusion_schedules, lock_schedules
 from tests.support.mutations import MUTATIONS
 from tests.support.paths import ROOT, environment
 
 PACKAGE = Path(phantomdb.__file__).absolute().parent
-SCHEDULES = lock_schedules.SCHEDULES | exclusion_schedules.SCHEDULES
+PYTEST = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-m", "long or not long"]
 
 
-def test_each_mutation_names_code_and_a_test_that_exist() -> None:
+def test_each_mutation_names_code_that_exists() -> None:
     for name, mutation in MUTATIONS.items():
-        file, function = mutation.test.partition("[")[0].split("::")
         assert (PACKAGE / mutation.file).read_text("utf-8").count(mutation.right) == 1, f"adapt the mutation: {name}"
-        is_defined = f"def {function}(" in (ROOT / file).read_text("utf-8")
-        assert is_defined or function in SCHEDULES, f"its test is gone: {name}"
+
+
+@pytest.mark.slow
+@pytest.mark.heavy
+def test_each_mutation_names_a_case_that_exists() -> None:
+    cases = sorted({mutation.test for mutation in MUTATIONS.values()})
+    done = subprocess.run([*PYTEST, "-q", "--collect-only", *cases], cwd=ROOT, capture_output=True, check=False)
+    assert done.returncode == pytest.ExitCode.OK, done.stderr.decode()
 
 
 @pytest.mark.long(split=True)
@@ -44,19 +48,7 @@ def test_a_mutation_makes_its_test_fail(name: str, tmp_path: Path) -> None:
 
 def run(test: str, folder: Path) -> subprocess.CompletedProcess[str]:
     """Runs a test with the package in `folder`."""
-    command = [
-        sys.executable,
-        "-m",
-        "pytest",
-        "-qx",
-        "--tb=line",
-        "-p",
-        "no:cacheprovider",
-        "-m",
-        "long or not long",
-        f"--basetemp={folder / 'files'}",
-        f"{ROOT}/{test}",
-    ]
+    command = [*PYTEST, "-qx", "--tb=line", f"--basetemp={folder / 'files'}", f"{ROOT}/{test}"]
     done = subprocess.run(
         command,
         cwd=folder,

@@ -99,7 +99,7 @@ MUTATIONS = {
         "core/storage/replication.py",
         "index = tree.newest_in_tables",
         "index = store.replica.last",
-        "tests/cluster/transactions/test_simulation.py::test_checkpoints_give_lagging_nodes_what_was_committed[20]",
+        "tests/cluster/store/test_replacement.py::test_a_checkpoint_ends_before_the_entries_that_no_majority_has",
     ),
     "a log is truncated past a mark that no majority has": Mutation(
         "core/storage/store_files.py",

@@ -142,6 +142,18 @@ def test_an_incoming_checkpoint_with_a_foreign_file_name_is_refused(name: str) -
     node.close()
 
 
+def test_a_checkpoint_ends_before_the_entries_that_no_majority_has() -> None:
+    """Its tables lack them, so a node that took them for installed would never get their rows."""
+    leader = Node()
+    leader.lead(4)
+    leader.write((b"committed", b"1"))
+    leader.commit()
+    committed = leader.log.last
+    leader.write((b"pending", b"1"))
+    assert until(OutgoingCheckpoints(leader.log).checkpoint).section.last == committed < leader.log.last
+    leader.close()
+
+
 def test_a_checkpoint_that_the_log_has_left_behind_is_made_anew() -> None:
     """Else a node would fetch it, be behind again, and keep it from expiring by asking for it, for ever."""
     leader = Node(log_kept_bytes=0)
