@@ -110,11 +110,11 @@ class WorkerSession:
                 return
             self.is_detached = True
             self._attachment.stop()
+            self._store.sharing_engine.publish()  # before _end() can release its locks
             self.handlers.stop_all()
             for channel in self._channels:
                 _shut_down(channel, socket.SHUT_RDWR)
             _shut_down(self._connection, socket.SHUT_RD)
-        self._store.sharing_engine.publish()
 
     def _pass_on(self, passed: socket.socket) -> bool:
         """Sends the worker a copy of a socket. False: it is gone, or has not taken the earlier ones."""

@@ -189,7 +189,7 @@ cdef class AttachedEngine(Engine):
                            or self.channels.receive(channel, CLOSED))
         heap_free(&known)
         if status < 0:
-            return status
+            return self.channels.end_all(CLOSED) if status == CLOSED else status
         cdef BorrowedView *borrowed = <BorrowedView *> malloc(sizeof(BorrowedView))
         if borrowed == NULL or build_view(self, self.folder_path, channel.body.data, channel.line.socket, &head,
                                           &borrowed.view) < 0:

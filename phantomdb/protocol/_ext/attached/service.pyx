@@ -15,9 +15,9 @@ from phantomdb.core._ext.storage cimport LATE_PREFIX, RULES_PREFIX, Operation, k
 from phantomdb.core._ext.storage.cursors cimport DeadKeys
 from phantomdb.core._ext.storage.engine cimport DURABILITY_COMMIT, Validation, refuse_growing_batch
 from phantomdb.core._ext.codec cimport MAX_VALUE_BYTES, PREFIX_BYTES
-from phantomdb.core._ext.support cimport (BUSY, COMMIT_UNKNOWN, IO_ERROR, NO_MEMORY, NO_OFFSET, ErrorDetail, add_u32,
-                                          error_detail, fail, load_u32, load_u64, mutex_destroy, mutex_init, mutex_lock,
-                                          mutex_t, mutex_unlock, raise_status, store_u32, sub_u32)
+from phantomdb.core._ext.support cimport (BUSY, CLOSED, COMMIT_UNKNOWN, IO_ERROR, NO_MEMORY, NO_OFFSET, ErrorDetail,
+                                          add_u32, error_detail, fail, load_u32, load_u64, mutex_destroy, mutex_init,
+                                          mutex_lock, mutex_t, mutex_unlock, raise_status, store_u32, sub_u32)
 from phantomdb.core._ext.storage.replicas cimport ENTRY_HEADER_BYTES, entry_localise
 from phantomdb.core._ext.storage.sstable cimport (KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE, HeapBuffer, heap_append,
                                                   heap_free, heap_reserve)
@@ -410,7 +410,8 @@ cdef class Attachment:
             return status
         self.keep_view(lent)
         channel.answer.value = lent.serial
-        return 0
+        # Checked after the view's number was read: a stopped worker with the newest number would never ask again.
+        return fail(CLOSED, NULL, NULL, <uint64_t> NO_OFFSET) if load_u32(&self.is_stopped) else 0
 
     cdef void keep_view(self, LentView *lent) noexcept nogil:
         mutex_lock(&self.mutex)
