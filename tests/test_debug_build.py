@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 from tests.support.installing import BUILD, locked
-from tests.support.paths import ROOT
+from tests.support.paths import ROOT, environment
 
 pytestmark = [pytest.mark.long, pytest.mark.needs("installation")]
 
@@ -39,10 +39,10 @@ def build(flavour: str) -> Path:
     return BUILD / flavour / "lib"
 
 
-def run(folder: Path, rounds: int, **environment: str) -> dict[str, Any]:
+def run(folder: Path, rounds: int, *builds: Path, **variables: str) -> dict[str, Any]:
     done = subprocess.run(
         [sys.executable, "-X", "faulthandler", str(WORKLOAD), str(folder), str(rounds)],
-        env={**os.environ, **environment},
+        env=environment(*builds) | variables,
         capture_output=True,
         text=True,
         check=False,
@@ -55,7 +55,7 @@ def run(folder: Path, rounds: int, **environment: str) -> dict[str, Any]:
 
 
 def test_no_native_object_is_alive_after_a_workload(tmp_path: Path) -> None:
-    counts = run(tmp_path, 4, PYTHONPATH=str(build("debug")))["counts"]
+    counts = run(tmp_path, 4, build("debug"))["counts"]
     assert len(counts) > 10
     assert not any(counts.values()), f"left alive: { {kind: count for kind, count in counts.items() if count} }"
 
@@ -91,7 +91,7 @@ def test_address_sanitizer_finds_nothing(tmp_path: Path) -> None:
     counts = run(
         tmp_path,
         4,
-        PYTHONPATH=str(build("address")),
+        build("address"),
         LD_PRELOAD=library,
         PYTHONMALLOC="malloc",
         ASAN_OPTIONS="detect_leaks=0",

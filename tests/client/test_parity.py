@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import pydoc
+import re
 from types import FunctionType
 from typing import Any, get_overloads
 
@@ -120,7 +121,8 @@ def test_remote_classes_have_the_methods_and_arguments_of_local_ones(here: type,
 def test_each_way_has_the_one_definition_of_a_method(kind: type, name: str) -> None:
     assert inspect.unwrap(getattr(kind, name)) is getattr(Database, name)
     shown = pydoc.plain(pydoc.render_doc(getattr(kind, name)))
-    assert f"{name}{inspect.signature(getattr(Database, name))}" in shown
+    signature, layout = f"{name}{inspect.signature(getattr(Database, name))}", r"""[\s'"]"""
+    assert re.sub(layout, "", signature) in re.sub(layout, "", shown)  # newer Pythons wrap it, and omit the quotes
     assert inspect.getdoc(getattr(Database, name)).splitlines()[0] in shown
 
 
