@@ -11,6 +11,7 @@ import json
 import math
 from collections.abc import Callable
 from decimal import Decimal
+from itertools import accumulate
 from typing import Any
 
 from phantomdb.core._ext.codec import encode, to_json_text
@@ -22,6 +23,7 @@ from phantomdb.query.errors import (
     StatementTooComplex,
     UntranslatableCharacter,
 )
+from phantomdb.query.support.pattern import pattern
 from phantomdb.query.values import JSON_NULL, NUMERIC, Interval, JsonNull, is_uuid
 from phantomdb.query.values.numbers import EXACT, read_digits, write_float
 
@@ -29,6 +31,8 @@ _ENCODE = json.JSONEncoder(ensure_ascii=False).encode
 _write_numeric: Callable[[Decimal], str] = cast_to_text(NUMERIC)
 _LONGEST_INT = 131_072
 _SHORT_NUMBER = 4000  # characters; Python reads whole numbers of up to 4300 digits
+DEPTH_MAX = 1000  # Python 3.11 ends about there. Later ones go deeper, and would store what it cannot read
+_ALL_BUT_BRACKETS = pattern(r'(?s)"(?:[^"\\]++|\\.)*+"?|[^"\[\]{}]++')
 
 
 def read_number(text: str) -> Decimal:
@@ -82,7 +86,16 @@ def require_json(text: str) -> None:
         _read_any(text, takes_zero=True)
 
 
+def _is_too_deep(text: str) -> bool:
+    if text.count("[") + text.count("{") <= DEPTH_MAX:
+        return False
+    steps = (1 if bracket in "[{" else -1 for bracket in _ALL_BUT_BRACKETS.sub("", text))
+    return max(accumulate(steps, initial=0)) > DEPTH_MAX
+
+
 def _read_any(text: str, *, takes_zero: bool) -> object:
+    if _is_too_deep(text):
+        raise StatementTooComplex(f"the JSON document is nested more than {DEPTH_MAX} deep")
     try:
         value = _DECODER.decode(text.strip(" \t\r\n"))
     except RecursionError:
