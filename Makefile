@@ -122,10 +122,11 @@ test-rotation: build-tested
 soak: build-tested engines $(VENV)/.cross $(VENV)/.fuzz $(VENV)/.bench
 	@$(BIN)/python -m tests.soak $(if $(MINUTES),--minutes $(MINUTES)) $(if $(PENDING),--pending) --only '$(value ONLY)'
 
-# The checked builds are whole packages outside the tree; PYTHONPATH puts one before the one in place.
+# The checked builds are whole packages outside the tree; PYTHONPATH puts one before the one in place. The lock
+# is that of tests/test_debug_build.py, which may be building the same folder.
 debug: build-tested
 	@echo "== invariants build"
-	@PHANTOMDB_DEBUG=1 $(BIN)/python setup.py -q build_py --force build
+	@PHANTOMDB_DEBUG=1 flock build/debug.lock $(BIN)/python setup.py -q build_py --force build
 
 # Starts AddressSanitizer before any other library does. If one does so inside newlocale(), the program hangs: the tests'
 # ps, curl and PostgreSQL would.
@@ -136,7 +137,7 @@ build/start_sanitizer.so:
 
 address: build-tested build/start_sanitizer.so
 	@echo "== AddressSanitizer build"
-	@PHANTOMDB_SANITIZE=address $(BIN)/python setup.py -q build_py --force build
+	@PHANTOMDB_SANITIZE=address flock build/address.lock $(BIN)/python setup.py -q build_py --force build
 
 # The oldest versions, as they stand in requirements/lowest.txt, and the newest of today, each in an environment of its
 # own. The oldest have no wheels for Python 3.13 and later.
