@@ -30,10 +30,12 @@ def total(numbers):
     return sum(numbers)
 
 
-@app.task(name="flaky", bind=True, max_retries=2)
+@app.task(name="flaky", bind=True, max_retries=1)
 def flaky(self):
-    if self.request.retries < 2:
+    if not self.request.retries:
         raise self.retry(countdown=0)
+    while app.AsyncResult(self.request.id).state != "RETRY":  # Celery stores it late, and would replace the result
+        time.sleep(0.05)
     return self.request.retries
 
 
@@ -61,7 +63,7 @@ def day():
     assert database.done.count_documents({}) == TASKS
     assert chain(add.s(1, 2), add.s(3))().get(interval=0.05) == 6
     assert chord(add.s(number, number) for number in range(5))(total.s()).get(interval=0.05) == 20
-    assert flaky.delay().get(interval=0.05) == 2
+    assert flaky.delay().get(interval=0.05) == 1
 
     app.control.revoke("late")
     while not all("late" in ids for ids in app.control.inspect(timeout=60, limit=2).revoked().values()):
