@@ -48,17 +48,15 @@ def test_a_detached_worker_loses_its_locks_and_answers_nothing(
             call()
 
 
-def test_a_detached_worker_gets_no_view_from_a_channel_that_was_waiting_for_a_request(
+def test_a_detached_worker_reads_nothing_even_before_its_channels_end(
     one: Owned, first: AttachedDatabase, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """With that view it would take itself for attached, and read on without its locks and snapshots."""
+    """Their end frees its locks and snapshots. Until then a channel that was waiting could lend it a new view."""
     first.kv.put(b"k", b"1")
     assert first.kv.get(b"k") == b"1"
-    with monkeypatch.context() as unnoticed:
-        unnoticed.setattr("phantomdb.attached.session._shut_down", lambda *_: None)
+    with monkeypatch.context() as patch, pytest.raises(DatabaseClosed, match="no longer attached"):
+        patch.setattr("phantomdb.attached.session._shut_down", lambda *_: first.kv.get(b"k"))
         one.sessions[first].detach()
-    with pytest.raises(DatabaseClosed, match="no longer attached"):
-        first.kv.get(b"k")
 
 
 def test_a_worker_without_reports_is_detached_and_holds_no_versions(
