@@ -13,7 +13,7 @@ from phantomdb.client.database import RemoteDatabase
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.requests import Requests
 from phantomdb.core.errors import RetryableConflict
-from tests.support.cluster.lock_clients import Clients, NodeClient
+from tests.support.cluster.lock_clients import AT_THEIR_ROWS, Clients, NodeClient
 from tests.support.cluster.servers import eventually
 from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.lock_schedules import LEVELS, ROW, SCHEDULES, WAITING_LEVELS
@@ -74,14 +74,15 @@ def test_each_node_shows_all_locks_and_who_waits_for_whom(client: Clients) -> No
 
 
 def test_reading_and_optimistic_transactions_ask_for_no_lock(
-    cluster: Cluster, client: Clients, monkeypatch: pytest.MonkeyPatch
+    cluster: Cluster, way: str, client: Clients, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     follower = next(one for one in (client(), client()) if one.node == 2)
     eventually(lambda: not cluster.nodes[2].host.member.term.locks.strong)
     sent, ask = Counter[str](), Requests.ask
 
     def counted(requests: Requests, node: int, method: Any, request: Any) -> Any:
-        sent[method.name] += requests.node == 2 and method.name.startswith("lock") and method.name != "locks.renew"
+        if requests.node == 2 and method.name.startswith("lock") and method.name != "locks.renew":
+            sent[method.name] += 1
         return ask(requests, node, method, request)
 
     monkeypatch.setattr(Requests, "ask", counted)
@@ -90,8 +91,11 @@ def test_reading_and_optimistic_transactions_ask_for_no_lock(
     follower("BEGIN ISOLATION LEVEL SERIALIZABLE", "INSERT INTO entry VALUES (1, 1, 101)", "COMMIT")
     assert +sent == {}
     follower("BEGIN", "SELECT FROM account WHERE id = 2 FOR NO KEY UPDATE", "DELETE FROM entry", "COMMIT")
-    eventually(lambda: sent["locks.release"])  # also for the node's own rows: it trusts no lease
-    assert +sent == {"locks.enter": 1, "lock": 1, "locks.release": 1}
+    if way == AT_THEIR_ROWS:  # the node locks its own rows by its fencing token, and notes its tables
+        assert +sent == {}
+    else:
+        eventually(lambda: sent["locks.release"])
+        assert +sent == {"locks.enter": 1, "lock": 1, "locks.release": 1}
 
 
 def test_a_query_that_waits_for_a_row_holds_those_before_it_and_no_others(client: Clients) -> None:
