@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import subprocess
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime, timedelta
@@ -346,6 +348,37 @@ def test_a_job_whose_process_ends_each_time_is_given_up(db: phantomdb.Database) 
     assert "ended with its process" in db.sql("SELECT error FROM job.queue WHERE failed_at IS NOT NULL").scalar()
 
 
+@pytest.mark.parametrize("job", [note, note_async])
+def test_a_job_runs_although_its_start_cannot_be_stored(db: phantomdb.Database, job: Callable[..., Any]) -> None:
+    db.sql("ALTER TABLE job.queue ADD CHECK (started_at IS NULL OR run_at > now())")
+    app.enqueue(db, job, name="first")
+    until(lambda: calls == ["first"])
+
+
+DEADLY = """
+import os, sys, phantomdb
+app = phantomdb.App()
+
+@app.job(retries=0)
+{kind} die(db) -> None:
+    os._exit(9)
+
+with phantomdb.open(sys.argv[1], app=app) as db:
+    if not db.sql("SELECT count(*) FROM job.queue").scalar():
+        app.enqueue(db, die)
+    app.wait_until_idle(db, 60)
+"""
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("kind", ["def", "async def"])
+def test_a_job_that_ends_its_process_at_once_is_counted(tmp_path: Path, kind: str) -> None:
+    command = [sys.executable, "-c", DEADLY.format(kind=kind), tmp_path]
+    assert [subprocess.run(command, capture_output=True, check=False).returncode for _ in range(7)] == [9] * 6 + [0]
+    with phantomdb.open(tmp_path) as db:
+        assert "ended with its process" in db.sql("SELECT error FROM job.queue WHERE failed_at IS NOT NULL").scalar()
+
+
 @pytest.mark.parametrize("is_async", [False, True])
 def test_the_limit_holds_for_two_users_of_a_database_and_a_waiting_job_can_be_deleted(
     tmp_path: Path, is_async: bool
@@ -362,7 +395,7 @@ def test_the_limit_holds_for_two_users_of_a_database_and_a_waiting_job_can_be_de
     job = limited.job(concurrency=3)(hold_async if is_async else hold)
     with phantomdb.open(tmp_path, app=limited) as db, phantomdb.open(tmp_path, app=limited):
         ids = [limited.enqueue(db, job, number=number).scalar() for number in range(8)]
-        until(lambda: db.sql("SELECT count(started_at) FROM job.queue").scalar() == 3)
+        until(lambda: db.sql("SELECT count(started_at) FROM job.queue").scalar() == 3 == len(started))
         assert sorted(started) == [0, 1, 2]
         db.sql("DELETE FROM job.queue WHERE id = ?", [ids[7]])
         gate.set()

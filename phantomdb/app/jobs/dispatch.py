@@ -5,6 +5,9 @@
 Each look stores all outcomes since the last in one commit, and reads the rows anew. It comes when the runners have
 nothing left, when the change feed rings, or by the clock. So quick jobs share their commits, and a job that was deleted
 while it was prefetched does not run.
+
+A job that kills its process before the next look would never be counted, and would kill each successor. So a new
+holder of the lock commits each start beforehand, until it has stored its first outcome.
 """
 
 from __future__ import annotations
@@ -14,6 +17,7 @@ import threading
 import time
 from collections import deque
 from collections.abc import Awaitable, Iterator
+from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 from typing import TYPE_CHECKING, cast
@@ -38,6 +42,7 @@ PREFETCH_MAX = 1000  # rows of a look, beyond the concurrency
 GRACE_S = 4.0  # after an election, in which the last holder of the lock can take it again, and so keep its count
 INTERRUPTIONS_MAX = 5  # attempts beyond the retries for a job whose process ends each time, perhaps through that job
 LEFT_OPEN = "the job has left a transaction open, which is rolled back"
+_MARK = "UPDATE job.queue SET started_at = now() - ?::float8 * interval '1 second', attempts = ? WHERE id = ?"
 _LONG_AGO = datetime.min.replace(tzinfo=UTC)
 
 
@@ -56,6 +61,7 @@ class Dispatcher(Worker):
         self._finished: list[tuple[int, Failure | None]] = []
         self._runners = 0
         self._marked: set[int] = set()  # running, and the table says so
+        self._has_stored_outcome = False  # since it has the lock
         self._bell = threading.Event()
         self._is_watching = False
         self._next_tick = NEVER
@@ -84,6 +90,7 @@ class Dispatcher(Worker):
 
     def serve(self, session: ProgramSession) -> None:
         self._is_watching, self._next_tick = False, NEVER if self._job.schedule is None else _LONG_AGO
+        self._has_stored_outcome = False
         try:
             while not self._is_over:
                 self._bell.clear()
@@ -150,12 +157,12 @@ class Dispatcher(Worker):
                 if failure is not None:
                     self._job.record(session, number, None, failure)
             if slow:
-                mark = "UPDATE job.queue SET started_at = now() - ?::float8 * interval '1 second', attempts = ?"
-                session.executemany(f"{mark} WHERE id = ?", list(slow.values()))
+                session.executemany(_MARK, list(slow.values()))
 
         if finished or slow:
             session.run(store, isolation="snapshot")
             self._marked |= slow.keys()
+            self._has_stored_outcome |= bool(finished)
             with self._mutex:
                 del self._finished[: len(finished)]
         return len(finished), set(running)
@@ -241,7 +248,10 @@ class Dispatcher(Worker):
             try:
                 session, give_back = self._sessions.lend()
                 try:
-                    require_run(self._job.function(session, **self._arguments(entry)))
+                    arguments = self._arguments(entry)
+                    if not self._has_stored_outcome:
+                        _mark_start(session, entry)
+                    require_run(self._job.function(session, **arguments))
                 finally:
                     was_open = give_back()
             except BaseException as error:  # noqa: BLE001 - whatever the program's code raises
@@ -255,7 +265,10 @@ class Dispatcher(Worker):
                 session, give_back = self._sessions.lend()
                 awaited = AsyncSession(session)
                 try:
-                    await cast("Awaitable[object]", self._job.function(awaited, **self._arguments(entry)))
+                    arguments = self._arguments(entry)
+                    if not self._has_stored_outcome:
+                        await awaited.call(_mark_start, entry)
+                    await cast("Awaitable[object]", self._job.function(awaited, **arguments))
                 finally:
                     was_open = await awaited._end(give_back)
             except BaseException as error:  # SystemExit, too, which would end the loop
@@ -264,3 +277,8 @@ class Dispatcher(Worker):
                 self._finish(entry, error)
             else:
                 self._finish(entry, InvalidTransactionState(LEFT_OPEN) if was_open else None)
+
+
+def _mark_start(session: ProgramSession, entry: Entry) -> None:
+    with suppress(PhantomError):  # a failover or a full disk must not use up a retry of a job that has not started
+        session.run(lambda _transaction: session.sql(_MARK, [0.0, entry.attempts + 1, entry.id]), isolation="snapshot")

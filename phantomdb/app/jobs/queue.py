@@ -5,7 +5,7 @@
                    +------- UPDATE --------+--> failed_at
 
 No row is claimed: one worker has all rows of a name (worker.py), and a row stays until its work is done. So a crash
-needs no recovery, and a job's start waits for no commit. The changes of one source row share a `row_key` and a
+needs no recovery, and a job's start seldom waits for a commit. The changes of one source row share a `row_key` and a
 `run_at`, so their ids keep them in order.
 """
 
