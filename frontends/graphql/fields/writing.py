@@ -219,6 +219,8 @@ class MutationWriter:
                 before.append((item, old))
             elif not may_skip or _inserts_parent(entity, item):
                 raise RowNotWanted(table=entity.table.name)
+        for item, old in before:
+            self._require_deleted_parents_visible(entity, item, old)
         for (item, old), (_, row) in zip(before, written, strict=True):
             self._write_related(entity, item, old, row)
         return written
@@ -260,6 +262,8 @@ class MutationWriter:
         if has_parent and not written:
             raise RowNotWanted(table=entity.table.name)  # which takes back the parent
         self._note(entity, len(written))
+        for old, _ in updated:
+            self._require_deleted_parents_visible(entity, changes, old)
         for old, row in updated:
             self._write_related(entity, changes, old, row)
         return written
@@ -305,7 +309,17 @@ class MutationWriter:
                 self.update(target, self._related(target, relation, entity, row), {"set": actions["update"]})
             elif actions.get("delete") and old is not None:
                 self._step()
-                self.delete(target, self._related(target, relation, entity, old))
+                if self.delete(target, self._related(target, relation, entity, old)):
+                    raise _parent_stays(relation)
+
+    def _require_deleted_parents_visible(self, entity: Entity, inputs: Arguments, old: Row | None) -> None:
+        """Must precede all deletions, since rows may share a parent, and a deleted one looks like a hidden one."""
+        columns = columns_of(entity)
+        for relation in columns.parents:
+            if old is not None and (inputs.get(relation.name) or {}).get("delete"):
+                is_linked = all(columns.value_of(old, item) is not None for item in relation.attributes)
+                if is_linked and not self._related(self._schema.entities[relation.target], relation, entity, old):
+                    raise _parent_stays(relation)
 
     def _write_children(self, target: Entity, relation: Relation, actions: Arguments, entity: Entity, row: Row) -> None:
         link = _link(entity, row, relation)
@@ -431,6 +445,13 @@ def _of_parents(entity: Entity, inputs: Arguments) -> list[Arguments | None]:
 
 def _inserts_parent(entity: Entity, changes: Arguments) -> bool:
     return any(action and "insert" in action for action in _of_parents(entity, changes))
+
+
+def _parent_stays(relation: Relation) -> GraphQLError:
+    """An error, because the reference is already null, and has to be taken back."""
+    return GraphQLError(
+        f"{relation.name}: a policy or a trigger keeps the row; to disconnect it, set the column to null"
+    )
 
 
 def _parameter_type(item: Attribute, value: object) -> Type:

@@ -348,3 +348,31 @@ def test_relations_and_upserts_do_not_update_what_a_comment_omits(field: str) ->
         CREATE TABLE pin (id integer PRIMARY KEY, issue_id integer REFERENCES issue); INSERT INTO pin VALUES (1, 2);
         COMMENT ON TABLE pin IS '@omit update'""") as db:
         assert codes_of(db, f"mutation {{ {field} {{ __typename }} }}") == ["insufficient_privilege"]
+
+
+KEPT_PARENTS = """
+CREATE TABLE owner (id integer PRIMARY KEY);
+CREATE TABLE pet (id integer PRIMARY KEY, owner_id integer REFERENCES owner);
+INSERT INTO owner VALUES (1), (2), (3), (4); INSERT INTO pet VALUES (1, 1), (2, 2), (3, 3), (4, 4), (5, 4), (6, NULL);
+CREATE ROLE member; GRANT ALL ON owner, pet TO member; ALTER TABLE owner ENABLE ROW LEVEL SECURITY;
+CREATE POLICY sees ON owner FOR SELECT USING (id <> 1); CREATE POLICY removes ON owner FOR DELETE USING (id <> 2);
+CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+CREATE TRIGGER keeps BEFORE DELETE ON owner FOR EACH ROW WHEN (OLD.id = 3) EXECUTE FUNCTION keep();
+"""
+
+
+@pytest.mark.parametrize(
+    "field",
+    [
+        "updatePet(where: {id: {in: [%d, %d, %d]}}, set: {owner: {delete: true}})",
+        "upsertPet(rows: [" + "{id: %d, owner: {delete: true}}" * 3 + "])",
+    ],
+    ids=["update", "upsert"],
+)
+def test_a_parent_that_is_hidden_protected_or_kept_is_not_disconnected_by_its_deletion(field: str) -> None:
+    with graphql_database(KEPT_PARENTS) as db, db.session(role="member") as user:
+        for kept in 1, 2, 3:
+            assert codes_of(user, f"mutation {{ {field % (4, 5, kept)} {{ id }} }}") == ["BAD_USER_INPUT"]
+        assert db.sql("SELECT count(owner_id) FROM pet").scalar() == 5
+        assert codes_of(user, f"mutation {{ {field % (4, 5, 6)} {{ id }} }}") == []
+        assert db.sql("SELECT count(owner_id), (SELECT max(id) FROM owner) FROM pet").fetchall() == [(3, 3)]
