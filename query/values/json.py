@@ -31,7 +31,7 @@ _ENCODE = json.JSONEncoder(ensure_ascii=False).encode
 _write_numeric: Callable[[Decimal], str] = cast_to_text(NUMERIC)
 _LONGEST_INT = 131_072
 _SHORT_NUMBER = 4000  # characters; Python reads whole numbers of up to 4300 digits
-DEPTH_MAX = 1000  # Python 3.11 ends about there. Later ones go deeper, and would store what it cannot read
+DEPTH_MAX = 400  # whatever is stored must reach its readers: a message has 500 levels, and Python 3.11 1,000 frames
 _ALL_BUT_BRACKETS = pattern(r'(?s)"(?:[^"\\]++|\\.)*+"?|[^"\[\]{}]++')
 
 
@@ -93,9 +93,15 @@ def _is_too_deep(text: str) -> bool:
     return max(accumulate(steps, initial=0)) > DEPTH_MAX
 
 
+def _too_deep() -> StatementTooComplex:
+    return StatementTooComplex(
+        f"the JSON document is nested more than {DEPTH_MAX} deep: flatten it, or keep it as text"
+    )
+
+
 def _read_any(text: str, *, takes_zero: bool) -> object:
     if _is_too_deep(text):
-        raise StatementTooComplex(f"the JSON document is nested more than {DEPTH_MAX} deep")
+        raise _too_deep()
     try:
         value = _DECODER.decode(text.strip(" \t\r\n"))
     except RecursionError:
@@ -132,12 +138,12 @@ def write_in_order(value: object) -> str:
     return written(value, scalar_text, sorts_keys=False)
 
 
-def written(value: object, other: Callable[[Any], str], *, sorts_keys: bool) -> str:
+def written(value: object, other: Callable[[Any], str], *, sorts_keys: bool, depth_max: int = -1) -> str:
     """write() of _ext/text/json_text. Raises StatementTooComplex."""
     try:
-        return write(value, sorts_keys, other)
+        return write(value, sorts_keys, other, depth_max)
     except RecursionError:
-        raise StatementTooComplex("the JSON document is nested too deeply") from None
+        raise _too_deep() from None
 
 
 def scalar_text(value: object) -> str:

@@ -23,7 +23,7 @@ from phantomdb.query._ext.text import read
 from phantomdb.query.errors import StatementTooComplex
 from phantomdb.query.support.pattern import pattern
 from phantomdb.query.values import JSON_NULL, JsonNull
-from phantomdb.query.values.json import read_int, read_number, scalar_text, written
+from phantomdb.query.values.json import DEPTH_MAX, read_int, read_number, scalar_text, written
 
 START, _ENCODED, _END = "\1", "\2", "\3"
 _MARKED = pattern(f"{START}([^{START}{_ENCODED}]*){_ENCODED}([^{_END}]*){_END}")
@@ -68,9 +68,9 @@ def store_spelled(scalar: object, text: str) -> str:
 
 def store_jsonb(document: object) -> str:
     """Returns the stored value whose text is that of the jsonb."""
-    return written(document, _marked, sorts_keys=True)
+    return written(document, _marked, sorts_keys=True, depth_max=DEPTH_MAX)
 
 
 def store_in_order(document: object) -> str:
     """Returns the stored value for a program's document, whose keys keep their order."""
-    return written(document, _marked, sorts_keys=False)
+    return written(document, _marked, sorts_keys=False, depth_max=DEPTH_MAX)

@@ -143,7 +143,7 @@ cdef int container_finish(Buffer *out, size_t start, int kind, Buffer *ends, siz
 # -------------------------------------------------------------------- Python objects
 
 cdef int too_deep() except -1:
-    return raise_status(fail(TOO_LARGE, "a document is nested more than 100 deep (MAX_DOCUMENT_DEPTH)", NULL,
+    return raise_status(fail(TOO_LARGE, "a document is nested more than 100 deep: flatten it, or keep it as text", NULL,
                              <uint64_t> NO_OFFSET))
 
 

@@ -14,6 +14,7 @@ def read(text: str, number: Callable[[str], object], marked: Callable[[str], obj
     scalar with its marks and encoding. Raises RecursionError."""
 
 def keys_in_order(document: Iterable[str]) -> list[str]: ...
-def write(document: object, sorts_keys: bool, other: Callable[[Any], str]) -> str:
+def write(document: object, sorts_keys: bool, other: Callable[[Any], str], depth_max: int = -1) -> str:
     """The text of a document, with a blank after each comma and colon. `sorts_keys`: into jsonb's order. `other` gives
-    the text of a value that is no str, int, bool, None or container. Raises RecursionError."""
+    the text of a value that is no str, int, bool, None or container. Raises RecursionError, also beyond `depth_max`
+    levels, unless that is negative."""

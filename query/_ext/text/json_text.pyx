@@ -267,6 +267,7 @@ def keys_in_order(document):
 cdef class _Writer:
     cdef Buffer out
     cdef bint sorts_keys
+    cdef Py_ssize_t levels_left
     cdef object other
     cdef list kept
 
@@ -288,10 +289,14 @@ cdef class _Writer:
             text = self.other(value)
             p = utf8_of(text, &size, self.kept)
             return checked(buffer_append(&self.out, p, size))
+        if self.levels_left == 0:
+            raise RecursionError()
         Py_EnterRecursiveCall(" while writing JSON")
+        self.levels_left -= 1
         try:
             return self.put_object(value) if isinstance(value, dict) else self.put_array(value)
         finally:
+            self.levels_left += 1
             Py_LeaveRecursiveCall()
 
     cdef int put_array(self, object items) except -1:
@@ -326,12 +331,13 @@ cdef class _Writer:
                 free(keys)
 
 
-def write(document, bint sorts_keys, other):
+def write(document, bint sorts_keys, other, Py_ssize_t depth_max=-1):
     """The text of a document, with a blank after each comma and colon. `sorts_keys`: into jsonb's order. `other` gives
-    the text of a value that is no str, int, bool, None or container. Raises RecursionError."""
+    the text of a value that is no str, int, bool, None or container. Raises RecursionError, also beyond `depth_max`
+    levels, unless that is negative."""
     cdef char storage[STACK_BYTES]
     cdef _Writer writer = _Writer.__new__(_Writer)
-    writer.sorts_keys, writer.other, writer.kept = sorts_keys, other, []
+    writer.sorts_keys, writer.other, writer.kept, writer.levels_left = sorts_keys, other, [], depth_max
     buffer_init(&writer.out, storage, STACK_BYTES)
     writer.put(document)
     return PyUnicode_DecodeUTF8(writer.out.data, writer.out.size, "surrogatepass")
