@@ -20,6 +20,7 @@ import phantomdb
 from phantomdb import UNSET, AnySession, AsyncSession, Context, Unset, errors
 from phantomdb.app import stored_changes
 from phantomdb.app.jobs import worker
+from phantomdb.app.jobs.dispatch import Dispatcher
 from phantomdb.app.jobs.schedule import Schedule
 from tests.support.waiting import PATIENCE_S, until
 
@@ -348,11 +349,18 @@ def test_a_job_whose_process_ends_each_time_is_given_up(db: phantomdb.Database) 
     assert "ended with its process" in db.sql("SELECT error FROM job.queue WHERE failed_at IS NOT NULL").scalar()
 
 
-@pytest.mark.parametrize("job", [note, note_async])
-def test_a_job_runs_although_its_start_cannot_be_stored(db: phantomdb.Database, job: Callable[..., Any]) -> None:
-    db.sql("ALTER TABLE job.queue ADD CHECK (started_at IS NULL OR run_at > now())")
-    app.enqueue(db, job, name="first")
-    until(lambda: calls == ["first"])
+def test_a_first_job_that_is_taken_back_before_its_start_loses_no_retry(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def look_again(dispatcher: Dispatcher) -> None:
+        patch.undo()
+        dispatcher._bell.set()
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Dispatcher, "_add_runner", look_again)
+        app.enqueue(db, note, name="once!")
+        until(lambda: db.sql("SELECT error FROM job.queue").scalar())
+    assert column(db, "SELECT attempts FROM job.queue") == [1]
 
 
 DEADLY = """

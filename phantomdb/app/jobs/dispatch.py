@@ -6,8 +6,8 @@ Each look stores all outcomes since the last in one commit, and reads the rows a
 nothing left, when the change feed rings, or by the clock. So quick jobs share their commits, and a job that was deleted
 while it was prefetched does not run.
 
-A job that kills its process before the next look would never be counted, and would kill each successor. So a new
-holder of the lock commits each start beforehand, until it has stored its first outcome.
+A job that kills its process before the next look would never be counted, and would kill each successor. So until a new
+holder of the lock has stored its first outcome, it prefetches nothing, and marks rows as started before they run.
 """
 
 from __future__ import annotations
@@ -17,7 +17,6 @@ import threading
 import time
 from collections import deque
 from collections.abc import Awaitable, Iterator
-from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 from typing import TYPE_CHECKING, cast
@@ -42,7 +41,6 @@ PREFETCH_MAX = 1000  # rows of a look, beyond the concurrency
 GRACE_S = 4.0  # after an election, in which the last holder of the lock can take it again, and so keep its count
 INTERRUPTIONS_MAX = 5  # attempts beyond the retries for a job whose process ends each time, perhaps through that job
 LEFT_OPEN = "the job has left a transaction open, which is rolled back"
-_MARK = "UPDATE job.queue SET started_at = now() - ?::float8 * interval '1 second', attempts = ? WHERE id = ?"
 _LONG_AGO = datetime.min.replace(tzinfo=UTC)
 
 
@@ -60,7 +58,7 @@ class Dispatcher(Worker):
         self._running: dict[int, tuple[Entry, float]] = {}  # by id, with the time of the start
         self._finished: list[tuple[int, Failure | None]] = []
         self._runners = 0
-        self._marked: set[int] = set()  # running, and the table says so
+        self._marked: set[int] = set()  # the table has counted the attempt, and has no outcome yet
         self._has_stored_outcome = False  # since it has the lock
         self._bell = threading.Event()
         self._is_watching = False
@@ -128,9 +126,17 @@ class Dispatcher(Worker):
             self._next_tick = session.run(partial(self._enqueue_ticks, self._job.schedule, session))
         entries = self._job.first(session, len(busy) + self._job.concurrency + min(4 * done, PREFETCH_MAX))
         now = utc_now()
+        ready = [
+            entry._replace(attempts=entry.attempts - 1) if entry.id in self._marked else entry  # it was taken back
+            for entry in entries
+            if entry.run_at <= now and entry.id not in busy
+        ]
+        if not self._has_stored_outcome:
+            del ready[self._job.concurrency - len(busy) :]
+            self._store_progress(session, [], [(entry, 0.0) for entry in ready])
         with self._mutex:
             if not self._is_over:
-                self._ready += [entry for entry in entries if entry.run_at <= now and entry.id not in busy]
+                self._ready += ready
             added = min(len(self._ready), self._job.concurrency - self._runners)
         for _ in range(added):
             self._add_runner()
@@ -142,13 +148,18 @@ class Dispatcher(Worker):
         with self._mutex:
             self._ready.clear()
             finished, running = self._finished.copy(), self._running.copy()
-        self._marked &= running.keys()
         now_s = time.monotonic()
-        slow = {
-            number: (now_s - began_s, entry.attempts + 1, number)
-            for number, (entry, began_s) in running.items()
-            if now_s - began_s > POLL_S / 2 and number not in self._marked
-        }
+        slow = [(entry, now_s - began_s) for entry, began_s in running.values() if now_s - began_s > POLL_S / 2]
+        self._store_progress(session, finished, slow)
+        with self._mutex:
+            del self._finished[: len(finished)]
+        return len(finished), set(running)
+
+    def _store_progress(
+        self, session: ProgramSession, finished: list[tuple[int, Failure | None]], started: list[tuple[Entry, float]]
+    ) -> None:
+        """One commit. `started`: with the seconds since the start."""
+        marks = {one.id: (age_s, one.attempts + 1, one.id) for one, age_s in started if one.id not in self._marked}
 
         def store(_transaction: object) -> None:
             if done := [number for number, failure in finished if failure is None]:
@@ -156,16 +167,14 @@ class Dispatcher(Worker):
             for number, failure in finished:
                 if failure is not None:
                     self._job.record(session, number, None, failure)
-            if slow:
-                session.executemany(_MARK, list(slow.values()))
+            if marks:
+                mark = "UPDATE job.queue SET started_at = now() - ?::float8 * interval '1 second', attempts = ?"
+                session.executemany(f"{mark} WHERE id = ?", list(marks.values()))
 
-        if finished or slow:
+        if finished or marks:
             session.run(store, isolation="snapshot")
-            self._marked |= slow.keys()
+            self._marked = self._marked.union(marks).difference(number for number, _ in finished)
             self._has_stored_outcome |= bool(finished)
-            with self._mutex:
-                del self._finished[: len(finished)]
-        return len(finished), set(running)
 
     def _enqueue_ticks(self, schedule: Schedule, session: ProgramSession, _transaction: object) -> datetime:
         """The ticks commit with the moment up to which they are enqueued, so each comes once. Returns the next."""
@@ -248,10 +257,7 @@ class Dispatcher(Worker):
             try:
                 session, give_back = self._sessions.lend()
                 try:
-                    arguments = self._arguments(entry)
-                    if not self._has_stored_outcome:
-                        _mark_start(session, entry)
-                    require_run(self._job.function(session, **arguments))
+                    require_run(self._job.function(session, **self._arguments(entry)))
                 finally:
                     was_open = give_back()
             except BaseException as error:  # noqa: BLE001 - whatever the program's code raises
@@ -265,10 +271,7 @@ class Dispatcher(Worker):
                 session, give_back = self._sessions.lend()
                 awaited = AsyncSession(session)
                 try:
-                    arguments = self._arguments(entry)
-                    if not self._has_stored_outcome:
-                        await awaited.call(_mark_start, entry)
-                    await cast("Awaitable[object]", self._job.function(awaited, **arguments))
+                    await cast("Awaitable[object]", self._job.function(awaited, **self._arguments(entry)))
                 finally:
                     was_open = await awaited._end(give_back)
             except BaseException as error:  # SystemExit, too, which would end the loop
@@ -277,8 +280,3 @@ class Dispatcher(Worker):
                 self._finish(entry, error)
             else:
                 self._finish(entry, InvalidTransactionState(LEFT_OPEN) if was_open else None)
-
-
-def _mark_start(session: ProgramSession, entry: Entry) -> None:
-    with suppress(PhantomError):  # a failover or a full disk must not use up a retry of a job that has not started
-        session.run(lambda _transaction: session.sql(_MARK, [0.0, entry.attempts + 1, entry.id]), isolation="snapshot")
