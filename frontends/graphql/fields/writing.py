@@ -316,9 +316,10 @@ class MutationWriter:
         """Must precede all deletions, since rows may share a parent, and a deleted one looks like a hidden one."""
         columns = columns_of(entity)
         for relation in columns.parents:
-            if old is not None and (inputs.get(relation.name) or {}).get("delete"):
+            target = self._schema.entities[relation.target]
+            if old is not None and target.table.has_row_security and (inputs.get(relation.name) or {}).get("delete"):
                 is_linked = all(columns.value_of(old, item) is not None for item in relation.attributes)
-                if is_linked and not self._related(self._schema.entities[relation.target], relation, entity, old):
+                if is_linked and not self._related(target, relation, entity, old):
                     raise _parent_stays(relation)
 
     def _write_children(self, target: Entity, relation: Relation, actions: Arguments, entity: Entity, row: Row) -> None:

@@ -376,3 +376,11 @@ def test_a_parent_that_is_hidden_protected_or_kept_is_not_disconnected_by_its_de
         assert db.sql("SELECT count(owner_id) FROM pet").scalar() == 5
         assert codes_of(user, f"mutation {{ {field % (4, 5, 6)} {{ id }} }}") == []
         assert db.sql("SELECT count(owner_id), (SELECT max(id) FROM owner) FROM pet").fetchall() == [(3, 3)]
+
+
+def test_the_deletion_of_a_missing_parent_clears_the_reference() -> None:
+    with graphql_database("""CREATE TABLE owner (id integer PRIMARY KEY);
+        CREATE TABLE pet (id integer PRIMARY KEY, owner_id integer); INSERT INTO pet VALUES (1, 9);
+        ALTER TABLE pet ADD FOREIGN KEY (owner_id) REFERENCES owner NOT VALID""") as db:
+        mutation = "mutation { updatePetById(id: 1, set: {owner: {delete: true}}) { ownerId } }"
+        assert data_of(db, mutation) == {"updatePetById": {"ownerId": None}}
