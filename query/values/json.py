@@ -104,8 +104,6 @@ def _read_any(text: str, *, takes_zero: bool) -> object:
         raise _too_deep()
     try:
         value = _DECODER.decode(text.strip(" \t\r\n"))
-    except RecursionError:
-        raise StatementTooComplex("the JSON document is nested too deeply") from None
     except ValueError:
         shown = text if len(text) <= 100 else text[:100] + "..."
         raise InvalidTextRepresentation(f'invalid input syntax for type json: "{shown}"') from None

@@ -37,6 +37,12 @@ def test_a_programs_document_of_too_many_levels_is_not_stored(db: phantomdb.Data
     assert db.sql("TABLE j").fetchall() == []
 
 
+def test_a_deeper_value_that_is_stored_stays_readable(db: phantomdb.Database) -> None:
+    db.sql(f"{TABLE}; INSERT INTO j SELECT 1, json_build_object('a', '{nested(400)}'::json); UPDATE j SET id = 2")
+    assert db.sql("SELECT v FROM j").scalar() == json.loads(nested(401))
+    assert db.graphql("{ j { v } }").data == {"j": [{"v": json.loads(nested(401))}]}
+
+
 def test_the_limit_is_100_for_jsonb_parameters_and_documents(db: phantomdb.Database) -> None:
     db.sql(f"{TABLE}; CREATE TABLE b (v jsonb); INSERT INTO j VALUES (1, '{nested(100)}')")
     db.sql("INSERT INTO b VALUES (?)", [json.loads(nested(100))])
