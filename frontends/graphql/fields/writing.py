@@ -317,7 +317,7 @@ class MutationWriter:
         columns = columns_of(entity)
         for relation in columns.parents:
             target = self._schema.entities[relation.target]
-            if old is not None and target.table.has_row_security and (inputs.get(relation.name) or {}).get("delete"):
+            if old is not None and (inputs.get(relation.name) or {}).get("delete") and target.table.has_row_security:
                 is_linked = all(columns.value_of(old, item) is not None for item in relation.attributes)
                 if is_linked and not self._related(target, relation, entity, old):
                     raise _parent_stays(relation)
